@@ -3,12 +3,13 @@
  *
  * - escaped as a template escapes it: `Acme%20Ltd` for `Acme Ltd`
  * - the safe integer that `+value` gives, if it gives one: `7` for `07`, `+7` and `7.0`
- * - written with lower-case UUIDs.
+ * - written with lower-case UUIDs, e-mail addresses and long hexadecimal IDs.
  *
  * A call also locks that spelling, so a wrong guess only costs a second key. Keys contain client input, so each
  * function must take linear time in the key's length.
  */
 import { HASH_MARK, shortenLongKey } from '../../options/shorten-long-key.js';
+import { canonicalId, type SpellId } from './canonical-id.js';
 import { escape, NEXT_ITEM } from './key-parts.js';
 
 /** The fixed strings around the placeholders of a template or of `lockKey`: `['order:', '']` for `order:{0}`. */
@@ -23,7 +24,6 @@ type Value = readonly [text: string, separator: string];
 
 const HASH = new RegExp(`${HASH_MARK}[0-9a-f]{64}`, 'u');
 const HASH_TAG = /\$?\{([^{}]+)\}/gu;
-const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/giu;
 
 /** Matches a colon between two key segments, but not one in `Re: hello`, `https://` or `2027-01-04T09:30:00Z`. */
 const NEXT_SEGMENT = /(?<=.)(?<!\dT\d\d(?::\d\d)?):(?!\s|\/\/)/u;
@@ -34,8 +34,10 @@ const MAY_DIFFER = new RegExp(
   [
     // A character or a colon that a template escapes.
     String.raw`[%#{}\s]|:\/\/|\dT\d\d:`,
-    // An upper-case letter in a group of a UUID.
-    String.raw`[A-F][\dA-Fa-f]{0,7}-|-[\da-f]{0,11}[A-F]`,
+    // An upper-case letter in a group of a UUID, or in a long hexadecimal ID, which has 8 digits on one side of it.
+    String.raw`[A-FX](?:[\dA-Fa-f]{0,7}-|[\dA-Fa-f]{8}|(?<=[\dA-Fa-f]{8}))|-[\da-f]{0,11}[A-F]`,
+    // A letter that may be upper-case, before or after an "@".
+    String.raw`@(?:(?<=[A-Z\P{ASCII}][^:@]*@)|[^:@]*[A-Z\P{ASCII}])`,
     // A segment that looks like a number, unless it is an integer in its usual form.
     String.raw`(?:^|:)(?!(?:0|-?[1-9]\d*)(?::|$))(?:[-+.\d][-+.\deE]*|0[xboXBO][\dA-Fa-f]+)(?::|$)`,
   ].join('|'),
@@ -46,18 +48,22 @@ const MAY_DIFFER = new RegExp(
  * Returns the canonical spelling of `key`. Its values are what fills the placeholders of the templates that it fits, or
  * else its segments.
  */
-export function canonicalKey(key: string, templates: readonly Literals[]): string {
-  // The values of a shortened key can no longer be read.
-  if (HASH.test(key)) return key;
+export function canonicalKey(key: string, templates: readonly Literals[], spellId: SpellId = canonicalId): string {
+  if (isShortened(key)) return key;
 
   const isMade = templates.some((literals) => canMake(literals, key));
   const meant = isMade ? undefined : mostSpecific(templates.filter((literals) => isMisspelt(literals, key)));
-  const escaped = isMade ? key : meant === undefined ? respellSegments(key) : respell(key, meant);
+  const escaped = isMade ? key : meant === undefined ? respellSegments(key, spellId) : respell(key, meant, spellId);
 
   const respellIfMade = (spelt: string, literals: Literals): string =>
-    canMake(literals, spelt) ? respell(spelt, literals) : spelt;
+    canMake(literals, spelt) ? respell(spelt, literals, spellId) : spelt;
   const canonical = templates.reduce(respellIfMade, escaped);
   return canonical === key ? key : shortenLongKey(canonical);
+}
+
+/** The values of a shortened key can no longer be read. */
+export function isShortened(key: string): boolean {
+  return HASH.test(key);
 }
 
 /** Performance: a quick test that most keys pass. They are canonical, unless a template has values inside a segment. */
@@ -78,35 +84,43 @@ export function canMake(literals: Literals, key: string): boolean {
   return valuesIn(key, literals)?.every(isEscaped) ?? false;
 }
 
+/** True if the key has the template's fixed text, whatever is in the placeholders. */
+export function fits(literals: Literals, key: string): boolean {
+  return valuesIn(key, literals) !== undefined;
+}
+
+/** Fills the template with the canonical spelling of each value. A value may be escaped already. */
+export function keyFrom(literals: Literals, values: readonly string[], spellId: SpellId = canonicalId): string {
+  return literals.reduce((spelt, text, index) => {
+    const [separator = ''] = index < literals.length - 1 ? text : '';
+    return spelt + canonicalValue([values[index - 1] ?? '', separator], spellId) + text;
+  });
+}
+
 function mostSpecific(templates: Literals[]): Literals | undefined {
   return templates.sort((one, other) => other.join('').length - one.join('').length)[0];
 }
 
-function respell(key: string, literals: Literals): string {
-  const values = (valuesIn(key, literals) ?? []).map(canonicalValue);
-  return literals.reduce((spelt, text, index) => spelt + (values[index - 1] ?? '') + text);
+function respell(key: string, literals: Literals, spellId: SpellId): string {
+  const values = (valuesIn(key, literals) ?? []).map(([text]) => text);
+  return keyFrom(literals, values, spellId);
 }
 
 /** The first segment says what kind of thing is locked, and is not escaped. Braces may be a Cluster's hash tag. */
-function respellSegments(key: string): string {
+function respellSegments(key: string, spellId: SpellId): string {
   const respellPiece = (text: string, index: number): string => {
     if (index % 2 === 1) return text;
-    return index === 0 ? canonicalId(text) : canonicalValue([text, '']);
+    return index === 0 ? spellId(text) : canonicalValue([text, ''], spellId);
   };
   return key.split(SEGMENT_BOUNDARY).map(respellPiece).join('');
 }
 
-function canonicalValue(value: Value): string {
+function canonicalValue(value: Value, spellId: SpellId): string {
   const [text, separator] = value;
-  if (!isEscaped(value)) return escape(canonicalId(text), separator);
+  if (!isEscaped(value)) return escape(spellId(text), separator);
 
   // The segments of a route's wildcard are a path, not IDs.
-  return text.includes(NEXT_ITEM) ? text : escape(canonicalId(decodeURIComponent(text)), separator);
-}
-
-function canonicalId(text: string): string {
-  const isInteger = text.trim() !== '' && Number.isSafeInteger(Number(text));
-  return isInteger ? String(Number(text)) : text.replace(UUID, (uuid) => uuid.toLowerCase());
+  return text.includes(NEXT_ITEM) ? text : escape(spellId(decodeURIComponent(text)), separator);
 }
 
 /**

@@ -1,12 +1,23 @@
 import type { ModulesContainer } from '@nestjs/core';
 import { routeParametersOf } from '../../nest/reflection/nest-metadata.js';
-import { canMake, canonicalKey, isPlainKey, splitsSegments, type Literals } from '../key/canonical-key.js';
+import { canMake, isPlainKey, splitsSegments, type Literals } from '../key/canonical-key.js';
+import { mayHaveReadings } from '../key/colon-readings.js';
 import { LITERALS_OF_LOCK_KEY } from '../key/key-tag.js';
+import { otherSpellingsOf } from '../key/other-spellings.js';
 import { decoratedMethods } from './decorated-methods.js';
 import type { LockedMethod } from './locked-method.js';
 
 /** Called once for each locked method. `routeParameters` is empty if the method has no route, or it is not known. */
 export type MethodListener = (method: LockedMethod, routeParameters: readonly string[]) => void;
+
+/** The templates that begin with one word, such as `order:`. */
+interface Family {
+  readonly templates: Literals[];
+  /** Built on first use, and again after a template was added. */
+  mayHaveReadings: RegExp | undefined;
+}
+
+const NONE: readonly never[] = [];
 
 /**
  * The templates that one lock module knows: those of its locked methods, and each `lockKey` that has run. They decide
@@ -15,15 +26,15 @@ export type MethodListener = (method: LockedMethod, routeParameters: readonly st
 export class KnownTemplates {
   readonly #methods = new WeakSet<LockedMethod>();
   readonly #seen = new Set<string>();
-  readonly #byFirstWord = new Map<string, Literals[]>();
+  readonly #byFirstWord = new Map<string, Family>();
   /** The beginnings of the templates for which even a plain key may not be canonical, such as `seat-` for `seat-{0}`. */
   readonly #splittingPrefixes: string[] = [];
   readonly #listeners: MethodListener[] = [];
   #modulesRead = 0;
   #lockKeysRead = 0;
-  /** Performance: the latest key and its canonical spelling, because a hot key comes again and again. */
+  /** Performance: the latest key and its other spellings, because a hot key comes again and again. */
   #lastKey: string | undefined;
-  #lastCanonical = '';
+  #lastSpellings: readonly string[] = NONE;
 
   /** @param name - the name of the lock module. */
   constructor(
@@ -51,20 +62,36 @@ export class KnownTemplates {
     for (const listener of this.#listeners) listener(method, routeParameters);
   }
 
-  canonicalOf(key: string): string {
+  /** The keys that a call locks before `key` itself. The first one is the canonical spelling. */
+  otherSpellingsOf(key: string): readonly string[] {
     this.#update();
-    if (key === this.#lastKey) return this.#lastCanonical;
+    if (key === this.#lastKey) return this.#lastSpellings;
 
-    const isPlain = isPlainKey(key) && !this.#splittingPrefixes.some((prefix) => key.startsWith(prefix));
-    this.#lastCanonical = isPlain ? key : canonicalKey(key, this.#candidatesFor(key));
+    this.#lastSpellings = this.#isPlain(key) ? NONE : otherSpellingsOf(key, this.#candidatesFor(key));
     this.#lastKey = key;
-    return this.#lastCanonical;
+    return this.#lastSpellings;
   }
 
   /** True if a known template could have produced the key. */
   canMake(key: string): boolean {
     this.#update();
     return this.#candidatesFor(key).some((literals) => canMake(literals, key));
+  }
+
+  /** Performance: a quick test for a key without another spelling, which most keys pass. */
+  #isPlain(key: string): boolean {
+    if (!isPlainKey(key) || this.#splittingPrefixes.some((prefix) => key.startsWith(prefix))) return false;
+
+    // One colon follows the template's word, so a value can only have one if there is a second.
+    const first = key.indexOf(':');
+    if (!key.includes(':', first + 1)) return true;
+
+    return !this.#mayHaveReadings(key, key.slice(0, first + 1)) && !this.#mayHaveReadings(key, '');
+  }
+
+  #mayHaveReadings(key: string, word: string): boolean {
+    const family = this.#byFirstWord.get(word);
+    return family !== undefined && (family.mayHaveReadings ??= mayHaveReadings(family.templates)).test(key);
   }
 
   /** Modules may be loaded lazily, and a lock may be acquired before the app has started. */
@@ -80,15 +107,16 @@ export class KnownTemplates {
     if (this.#seen.has(text)) return;
 
     const [prefix = ''] = literals;
-    const word = firstWordOf(prefix);
-    this.#byFirstWord.getOrInsert(word, []).push(literals);
+    const family = this.#byFirstWord.getOrInsert(firstWordOf(prefix), { templates: [], mayHaveReadings: undefined });
+    family.templates.push(literals);
+    family.mayHaveReadings = undefined;
     this.#seen.add(text);
     if (splitsSegments(literals)) this.#splittingPrefixes.push(prefix);
     this.#lastKey = undefined;
   }
 
   #candidatesFor(key: string): readonly Literals[] {
-    return [...new Set([firstWordOf(key), ''])].flatMap((word) => this.#byFirstWord.get(word) ?? []);
+    return [...new Set([firstWordOf(key), ''])].flatMap((word) => this.#byFirstWord.get(word)?.templates ?? []);
   }
 }
 

@@ -20,7 +20,7 @@ const UUID = '3f2b8c1e-9d4a-4b7e-a1c5-6e0f2d7b9a34';
 
 /** `old` locks keys as they are written, like a process of 0.10.0 or another program. */
 async function startReplicas() {
-  const lock = { keyPrefix: `${uniqueKey('app')}:` };
+  const lock = { keyPrefix: `${uniqueKey('app')}:`, shutdownGrace: 0 };
   const [{ locks: one, app }, { locks: other }] = [await startContext({ lock }), await startContext({ lock })];
   const { engine, defaults } = other.internals;
   const old = async (key: string, ticket?: string) =>
@@ -37,6 +37,8 @@ describe.each([
   ['order:07', 'order:7'],
   [`order:${UUID.toUpperCase()}`, `order:${UUID}`],
   ['export:Acme Ltd', 'export:Acme%20Ltd'],
+  ['signup:Ann@Example.com', 'signup:ann@example.com'],
+  ['customer:acme:42', lockKey`customer:${'acme:42'}`],
 ])('the keys %p and %p', (written, canonical) => {
   it('exclude each other, and the fencing token grows across both', async () => {
     const { one, other, held } = await startReplicas();
@@ -202,6 +204,48 @@ describe('a key with another spelling', () => {
   });
 });
 
+describe('a plain string with a colon in a value', () => {
+  const grant = (user: string, role: string): string => lockKey`grant:${user}:${role}`;
+
+  it('excludes each way to fill the template, also with permits, and is refused under its own spelling', async () => {
+    const { one, other } = await startReplicas();
+    await other.acquire(grant('a', 'b:c'));
+    await other.acquire(grant('d:e', 'f'), { permits: 1 });
+
+    await expect(one.acquire(['a', 'grant:a:b:c'], { wait: 0 })).rejects.toMatchObject({ key: 'grant:a:b:c' });
+    expect(await one.tryAcquire('grant:d:e:f', { permits: 1 })).toBeNull();
+    expect(await one.tryAcquire(grant('a:b', 'c'))).not.toBeNull();
+  });
+
+  it("is found in the template's lock, and shares it", async () => {
+    const { one } = await startReplicas();
+    await one.withLock(grant('a', 'b:c'), async (lock) => {
+      expect(one.current('grant:a:b:c')).toBe(lock);
+      expect(await one.withLock('grant:a:b:c', { wait: 0 }, () => 'ran')).toBe('ran');
+    });
+  });
+
+  it("is not blocked by a client's value if it has a template of its own", async () => {
+    const { one, other, held } = await startReplicas();
+    await other.acquire(lockKey`cart:${'7:items'}`);
+
+    const inner = () => one.withLock(lockKey`cart:${7}:items`, { wait: 0 }, held);
+    expect(await one.withLock(lockKey`cart:${7}`, { wait: 0 }, inner)).toEqual([
+      'cart:7',
+      'cart:7%3Aitems',
+      'cart:7:items',
+    ]);
+  });
+
+  it('still excludes a process that neither reads colons nor changes the letter case', async () => {
+    const { one, old } = await startReplicas();
+    void lockKey`invite:${7}`;
+    await old('invite:7:Ann@example.com');
+
+    expect(await one.tryAcquire('invite:07:Ann@example.com')).toBeNull();
+  });
+});
+
 describe.each(PLATFORMS)('a request on $platform', ({ adapter }) => {
   const pipe = (transform: PipeTransform['transform']): PipeTransform => ({ transform });
   const lower = pipe((value: string) => value.toLowerCase());
@@ -306,6 +350,28 @@ describe.each(PLATFORMS)('a request on $platform', ({ adapter }) => {
     await takeAsStranger('seat:2');
     expect(await post({ seats: [1, 2] })).toMatchObject({ status: 409 });
     await eventually(async () => (await held()).join() === 'seat:2');
+  });
+
+  it.each<[string, string[]]>([
+    ['stock:{0.items.*.shelf}:{0.items.*.sku}', ['stock:1:a', 'stock:2:b']],
+    ['stock:{body.items.*.shelf}:{body.items.*.sku}', ['stock:1:A', 'stock:1:a', 'stock:2:b']],
+  ])('locks each line with %s, as its pipe gives it', async (key, held) => {
+    const lowerSkus = pipe(({ items }: { items: { sku: string }[] }) => ({
+      items: items.map((item) => ({ ...item, sku: item.sku.toLowerCase() })),
+    }));
+    const { post } = await start(key, Body(lowerSkus));
+    const items = ['A', 'b', 'b'].map((sku) => ({ sku, shelf: sku === 'A' ? 1 : 2 }));
+
+    expect(JSON.parse((await post({ items })).text)).toMatchObject({ held });
+  });
+
+  it.each(['sku:{0.items.*.sku}', 'sku:{body.items.*.sku}'])('gets a 400 for wrong lines with %s', async (key) => {
+    const { post } = await start(key, Body());
+    const line = { sku: 'a' };
+
+    for (const items of [undefined, [], line, 'a', [line, {}], [[line]], Array.from({ length: 101 }, () => line)]) {
+      expect(await post({ items })).toMatchObject({ status: 400 });
+    }
   });
 
   it.each<[string, LockKey, WithLockOptions, unknown[]]>([

@@ -25,6 +25,26 @@ describe('the canonical spelling', () => {
     ['-07', '-7'],
     [UUID.toUpperCase(), UUID],
     [`urn ${UUID.toUpperCase()}`, `urn ${UUID}`],
+    ...[
+      'Ann@Example.com',
+      'ann@example.COM',
+      "Ann.O'Brien+News@mail.example.co.UK",
+      'Änne@bücher.example',
+      'иван@пример.РФ',
+      'ann@XN--E1AFMKFD.XN--P1AI',
+      'A%b#{C}/D@example.com',
+      '"Ann Lee"@example.com',
+      'mailto:Ann@example.com',
+      '6B2739F428237E5837DDF2FF',
+      '00F067AA0BA902B7',
+      UUID.replaceAll('-', '').toUpperCase(),
+      '0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed',
+      '0X5aaeb6053f3e94c9b9a09f33669435e7ef1beaed',
+      `sha256:${'A1'.repeat(32)}`,
+      'usr_6B2739F428237E5837DDF2FF',
+    ].map((text) => [text, text.toLowerCase()]),
+    ['Ann <Ann@example.com>', 'Ann <ann@example.com>'],
+    ['Ann@example.com/AbC', 'ann@example.com/AbC'],
   ])('of the value %p is that of %p, in each template', (written, meant) => {
     for (const template of TEMPLATES) {
       expect(canonical(fill(template, written, 'b'), template)).toBe(fill(template, meant, 'b'));
@@ -65,6 +85,7 @@ describe('the canonical spelling', () => {
     ['{07}:stock', '{7}:stock'],
     [`order-${UUID.toUpperCase()}`, `order-${UUID}`],
     ['07', '7'],
+    ['Signup:Ann@Example.com:Mail', 'Signup:ann@example.com:Mail'],
   ])('of %p is %p without a template that fits', (key, expected) => {
     expect([canonical(key), canonical(key, 'order:{0}', 'tenant:{0}')]).toEqual([expected, expected]);
   });
@@ -83,7 +104,14 @@ describe('the canonical spelling', () => {
     'order:7:items',
     `order:${UUID}`,
     'order:6b2739f428237e5837ddf2ff',
-    'user:Ann@example.com',
+    'user:ann@example.com',
+    'link:aBcDeFgHiJkLmNoPqRsTuV',
+    'link:V1StGXR8_Z5jdHi6B-myT',
+    'link:AbCdEf012345678',
+    'link:AbCdEf0123456789AbCdEfg',
+    'package:Left-Pad@1.2.3',
+    'handle:@Ann.Lee',
+    fill('order:{0}', 'https://example.com/AbC/Logo@2x.png'),
     'day:2027-01-04',
     'ip:10.0.0.1',
     'export:Acme%20Ltd',
@@ -100,7 +128,11 @@ describe('the canonical spelling', () => {
   });
 
   it('is never missed by the quick test, and has no further spelling', async () => {
-    const piece = fc.constantFrom(...'0 1 7 - + . e x A : : % %20 # { } T09 // a'.split(' '), ' ', ...MIXED_CASE);
+    const ofIds = '@ @x.com @x.É É " X 0X 1a2b3c4d 1a2b3c4d5e6f7a8'.split(' ');
+    const piece = fc.oneof(
+      fc.constantFrom(...'0 1 7 - + . e x A : : % %20 # { } T09 // a'.split(' '), ' ', ...MIXED_CASE),
+      fc.constantFrom(...ofIds, 'A'),
+    );
     const keys = fc.array(piece, { minLength: 1, maxLength: 7 }).map((pieces) => `k:${pieces.join('')}`);
     const templates = ['k:{0}', 'k:{0}:{1}'];
     expect(templates.map(textsOf).filter(splitsSegments)).toEqual([]);
