@@ -1,5 +1,5 @@
 import { Processor, WorkerHost } from '@nestjs/bullmq';
-import { DelayedError, type Job } from 'bullmq';
+import type { Job } from 'bullmq';
 import { WithLock } from 'nestjs-redis-lock';
 
 export interface Payment {
@@ -11,31 +11,15 @@ export abstract class Bank {
   abstract collect(payment: Payment, options: { idempotencyKey: string }): Promise<void>;
 }
 
-@Processor('payments')
+@Processor('payments', { concurrency: 10 })
 export class Payments extends WorkerHost {
   constructor(private readonly bank: Bank) {
     super();
   }
 
-  async process(job: Job<Payment>, token?: string): Promise<void> {
-    if (await this.tryCollect(job.data)) return;
-    await job.moveToDelayed(Date.now() + 1_000, token); // frees the worker, and tries again in a second
-    throw new DelayedError();
-  }
-
-  /**
-   * Skipped if the lock is already held, Redis is down or the app has shut down. It then returns `undefined`.
-   * Without 'skip', the job would fail. On `process()`, 'skip' would complete the job without its work.
-   */
-  @WithLock('customer:{0.customer}', { wait: 0, onBusy: 'skip', onBackendError: 'skip' })
-  async tryCollect(payment: Payment): Promise<true | undefined> {
+  @WithLock('customer:{0.data.customer}')
+  async process({ data: payment }: Job<Payment>): Promise<void> {
     // BullMQ runs a job again if its worker dies, freezes or loses Redis before the job is marked as completed.
     await this.bank.collect(payment, { idempotencyKey: `invoice-${payment.invoice}` });
-    return true; // on every path, or the job runs again
-  }
-
-  /** In a deploy, the running jobs have to finish before your database closes in `onApplicationShutdown()`. */
-  async beforeApplicationShutdown(): Promise<void> {
-    await this.worker.close();
   }
 }

@@ -3,6 +3,7 @@ import { expect, it } from '@jest/globals';
 import { BullModule } from '@nestjs/bullmq';
 import { Queue } from 'bullmq';
 import { Shipments, Shop } from '../../../sample/recipes/lock-for-a-worker/orders.js';
+import { DelayedPayments } from '../../../sample/recipes/one-job-per-customer/delayed-payments.js';
 import { Bank, Payments } from '../../../sample/recipes/one-job-per-customer/payments.js';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { cleanUp } from '../../support/clean-up.js';
@@ -12,6 +13,7 @@ import { uniqueKey } from '../../support/unique-key.js';
 
 it.each([
   { name: 'payments', processor: Payments },
+  { name: 'payments', processor: DelayedPayments },
   { name: 'shipments', processor: Shipments },
 ])('a deploy fails none of the waiting $name', async ({ name, processor }) => {
   const options = { connection: { url: process.env.TEST_REDIS_URL ?? '' }, prefix: uniqueKey('bull') };

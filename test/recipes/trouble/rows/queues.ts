@@ -1,4 +1,5 @@
 import { BullModule, getQueueToken, Processor } from '@nestjs/bullmq';
+import type { Type } from '@nestjs/common';
 import { Queue } from 'bullmq';
 import { WithLock } from 'nestjs-redis-lock';
 import {
@@ -8,6 +9,7 @@ import {
   Shop,
   type OrderState,
 } from '../../../../sample/recipes/lock-for-a-worker/orders.js';
+import { DelayedPayments } from '../../../../sample/recipes/one-job-per-customer/delayed-payments.js';
 import { Bank, Payments, type Payment } from '../../../../sample/recipes/one-job-per-customer/payments.js';
 import { atMost, EXACTLY_ONCE, isDone } from '../checks.js';
 import type { Check, History, Row } from '../row.js';
@@ -16,6 +18,9 @@ const WORKER = { concurrency: 4, stalledInterval: 1_000 };
 
 @Processor('payments', WORKER)
 class ParallelPayments extends Payments {}
+
+@Processor('payments', WORKER)
+class ParallelDelayedPayments extends DelayedPayments {}
 
 @Processor('shipments', WORKER)
 class ParallelShipments extends Shipments {}
@@ -32,31 +37,34 @@ const paidOrdersAreShipped: Check = (history) =>
     .filter(({ task }) => isDone(history, task) && !isDone(history, `shipment ${task}`))
     .map(({ task, status }) => `order ${task} got a ${status}, and was paid but not shipped`);
 
-export const QUEUE_ROWS: readonly Row[] = [
-  {
-    name: 'one job per customer',
-    page: 'recipes/one-job-per-customer.md',
-    module: ({ queueWork }) => {
-      const bank: Bank = { collect: ({ customer, invoice }) => queueWork({ id: String(invoice), resource: customer }) };
-      return {
-        imports: [BullModule.registerQueue({ name: 'payments' })],
-        providers: [ParallelPayments, { provide: Bank, useValue: bank }],
-      };
-    },
-    call: async (invoice, { app }) => {
-      const payment = { customer: String(Math.floor(invoice / 3)), invoice };
-      const queue = app().get<Queue<Payment>>(getQueueToken('payments'));
-      await queue.add('pay', payment, { jobId: `invoice-${invoice}` });
-    },
-    isIdle: isDrained('payments'),
-    checks: [...EXACTLY_ONCE, atMost(1)],
+const paymentsRow = (name: string, processor: Type): Row => ({
+  name,
+  page: 'recipes/one-job-per-customer.md',
+  module: ({ queueWork }) => {
+    const bank: Bank = { collect: ({ customer, invoice }) => queueWork({ id: String(invoice), resource: customer }) };
+    return {
+      imports: [BullModule.registerQueue({ name: 'payments' })],
+      providers: [processor, { provide: Bank, useValue: bank }],
+    };
   },
+  call: async (invoice, { app }) => {
+    const payment = { customer: String(Math.floor(invoice / 3)), invoice };
+    const queue = app().get<Queue<Payment>>(getQueueToken('payments'));
+    await queue.add('pay', payment, { jobId: `invoice-${invoice}` });
+  },
+  isIdle: isDrained('payments'),
+  checks: [...EXACTLY_ONCE, atMost(1)],
+});
+
+export const QUEUE_ROWS: readonly Row[] = [
+  paymentsRow('one job per customer', ParallelPayments),
+  paymentsRow('one job per customer, with delays', ParallelDelayedPayments),
   {
     name: 'a limit in a queue',
     page: 'recipes/limits.md',
     module: ({ queueWork }) => {
       @Processor('messages', WORKER)
-      class QueuedMessages extends Payments {
+      class QueuedMessages extends DelayedPayments {
         @WithLock('queued', { permits: 10, minHold: 1_000, wait: 0, onBusy: 'skip', onBackendError: 'skip' })
         override async tryCollect({ invoice }: Payment): Promise<true | undefined> {
           await queueWork({ id: String(invoice) });
