@@ -3,6 +3,7 @@
 import { EventEmitter } from 'node:events';
 import { Socket } from 'node:net';
 import { addAbortSignal, type Duplex } from 'node:stream';
+import { ReadableStream, WritableStream } from 'node:stream/web';
 import { StreamableFile } from '@nestjs/common';
 import type { LockHandle } from '../../engine/lock/lock-handle.js';
 import { listenForAbort, stopListening } from '../../engine/util/abort-listeners.js';
@@ -16,7 +17,9 @@ export type ResultStream = NodeStream | ReadableStream | WritableStream;
 
 /** Returns the stream for which the method keeps its lock, if `result` is one. */
 export function streamOf({ policy }: LockedMethod, result: unknown): ResultStream | undefined {
-  if (typeof result !== 'object' || policy.until === 'return') return undefined;
+  if (typeof result !== 'object' || result === null || policy.until === 'return') return undefined;
+  // Performance: most results are plain data, which is spared the four `instanceof` checks.
+  if (Array.isArray(result) || Object.getPrototypeOf(result) === Object.prototype) return undefined;
 
   const value: unknown = result instanceof StreamableFile ? result.getStream() : result;
   if (value instanceof EventEmitter) return carriesData(value) && !isConnection(value) ? value : undefined;

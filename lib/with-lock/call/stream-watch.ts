@@ -1,5 +1,6 @@
 import { errorMonitor } from 'node:events';
 import { finished, type Duplex } from 'node:stream';
+import { WritableStream } from 'node:stream/web';
 import { nativeClock, type Timer } from '../../engine/time/clock.js';
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
@@ -197,7 +198,7 @@ function isDestroyed(stream: NodeStream & { readonly stream?: NodeStream }): boo
   return (stream.destroyed ?? stream.stream?.destroyed) === true;
 }
 
-/** No public member lists a stream's pipes. Source: Node 26, and readable-stream 2 to 4, where one pipe is no array. */
+/** No public member lists a stream's pipes. Source: Node 26, and readable-stream 2 to 4, of which 2 and 3 have no array for one pipe. */
 interface ReadableState {
   readonly flowing?: boolean | null;
   readonly pipes?: NodeStream | NodeStream[] | null;
