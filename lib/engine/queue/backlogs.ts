@@ -83,11 +83,12 @@ export class Backlogs {
     if (this.#backlogs.size > 0) this.#scheduleCheck();
   }
 
-  /** An outage has its own line in the log. */
+  /** An outage has its own line in the log. A queue's jobs cannot be lost, so they may wait. */
   #warnIfBehind(key: string, { waiters }: KeyQueue, now: number): void {
     const request = waiters.first?.request;
     const listener = request?.options.listener?.target;
     if (request === undefined || listener === undefined || waiters.reason.kind === 'failure') return;
+    if (request.options.isQueueJob === true) return;
 
     const ms = now - request.requestedAt;
     const isBehind = ms - (request.options.minHold ?? 0) >= DEFAULT_WAIT_MS;
