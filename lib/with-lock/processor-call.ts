@@ -3,7 +3,7 @@
  * does. Where a listener would lose its event, the job goes back to its queue instead:
  *
  * - when its lock is refused, and the decorator's options did not ask for that: see call/call-policy.ts.
- * - when it arrives during a shutdown. The worker then stops fetching.
+ * - when it arrives during a shutdown.
  * - when it fails after the shutdown has aborted its signal. Work may throw anything then, so the error is not read.
  */
 import { nativeClock } from '../engine/time/clock.js';

@@ -12,7 +12,7 @@ import { isObject, providersOf } from '../reflection/discovery.js';
 const REPLY_TIMEOUT_MS = 1_000;
 
 export interface QueueJob {
-  /** Keeps this process from fetching more jobs of the queue. Active jobs go on. */
+  /** Keeps this process from fetching more jobs of the queue, if the library allows it. Active jobs go on. */
   stopFetching(modules: ModulesContainer | undefined): Promise<void>;
   /** Puts the job at the head of its queue. Resolves with the error that the processor has to throw for that. */
   requeue(cause: unknown): Promise<unknown>;
@@ -29,7 +29,6 @@ interface BullMqWorker {
 }
 
 interface BullJob {
-  readonly queue: { pause(isLocal: boolean, doNotWaitActive: boolean): Promise<void> };
   attemptsMade: number;
   opts: object;
   takeLock(): unknown;
@@ -39,9 +38,9 @@ interface BullJob {
 export function queueJobOf(processor: object, job: unknown): QueueJob | undefined {
   if (!isObject(job)) return undefined;
 
-  const { token, moveToWait, queue, takeLock } = job as Partial<BullMqJob & BullJob>;
+  const { token, moveToWait, takeLock } = job as Partial<BullMqJob & BullJob>;
   if (typeof token === 'string' && typeof moveToWait === 'function') return bullMqJob(processor, job as BullMqJob);
-  return isObject(queue) && typeof takeLock === 'function' ? bullJob(job as BullJob) : undefined;
+  return typeof takeLock === 'function' ? bullJob(job as BullJob) : undefined;
 }
 
 function bullMqJob(processor: object, job: BullMqJob): QueueJob {
@@ -60,13 +59,10 @@ function bullMqJob(processor: object, job: BullMqJob): QueueJob {
   };
 }
 
-/** Bull reconnects for each pause, and two of those at once would fail. */
-const bullPauses = new WeakMap<object, Promise<void>>();
-
 function bullJob(job: BullJob): QueueJob {
-  const { queue } = job;
   return {
-    stopFetching: () => bullPauses.getOrInsertComputed(queue, () => limited(() => queue.pause(true, true))),
+    // Bull's `pause()` and `close()` both reconnect, and end the process if they overlap. So Bull keeps fetching.
+    stopFetching: async () => undefined,
     // Bull only knows retries. It decides on them from this object, and does not store its options again.
     async requeue(cause) {
       job.attemptsMade -= 1;

@@ -140,6 +140,20 @@ it('a Bull processor waits for its lock', async () => {
   expect(await result).toBe('ran');
 });
 
+it('a Bull job that a shutdown refuses is retried first, without using up an attempt', async () => {
+  const { app, locks, call, held } = await start(ordersWith([SetMetadata(BULL_PROCESSOR, {}), WithLock('order')]));
+  await held.release();
+  await locks.withLock('order', { minHold: '1m' }, () => undefined);
+  const job = { attemptsMade: 0, opts: { attempts: 1, backoff: 5_000 }, takeLock: () => undefined };
+  const done = new Promise((resolve) => void call(job, resolve));
+
+  await app.close();
+
+  expect(await done).toMatchObject({ code: 'LOCK_CLOSED' });
+  // Bull adds one attempt before it compares the two numbers.
+  expect([job.attemptsMade, job.opts]).toEqual([-1, { attempts: 1, lifo: true }]);
+});
+
 it('a Bull processor that takes done gets its refusal there', async () => {
   const { call } = await start(ordersWith([SetMetadata(BULL_PROCESSOR, {}), WithLock('order', { wait: 0 })]));
   const error = await new Promise((done) => void call({}, done));
