@@ -24,7 +24,13 @@ interface BullMqJob {
   moveToWait(token: string): Promise<unknown>;
 }
 
-interface BullMqWorker {
+interface WithClient {
+  readonly client?: Promise<{ readonly status?: string }>;
+}
+
+/** BullMQ 5 has the Redis client on the worker, and BullMQ 6 on its backend. */
+interface BullMqWorker extends WithClient {
+  readonly backend?: WithClient;
   pause(doNotWaitActive: boolean): Promise<void>;
 }
 
@@ -44,16 +50,24 @@ export function queueJobOf(processor: object, job: unknown): QueueJob | undefine
 }
 
 function bullMqJob(processor: object, job: BullMqJob): QueueJob {
+  // A command that waits for a connection would keep the worker from closing.
+  let wouldBlockClose = false;
+  const stop = async (worker: BullMqWorker): Promise<void> => {
+    await worker.pause(true);
+    const client = await (worker.backend ?? worker).client;
+    wouldBlockClose ||= (client?.status ?? 'ready') !== 'ready';
+  };
+
   return {
     // In `@nestjs/bullmq` 11, a request-scoped processor has no worker. Its provider's static instance has it.
     async stopFetching(modules) {
       const instances = modules === undefined ? [] : providersOf(modules).map(({ instance }): unknown => instance);
       const hosts = instances.filter((each) => isObject(each) && each.constructor === processor.constructor);
-      await Promise.all(hosts.map((host) => limited(() => (host as { worker: BullMqWorker }).worker.pause(true))));
+      await Promise.all(hosts.map((host) => limited(() => stop((host as { worker: BullMqWorker }).worker))));
     },
-    // BullMQ leaves a job alone after an error of this name. If the move has failed, its stalled check finds the job.
+    // BullMQ leaves a job alone after an error of this name. If the job was not moved, the stalled check finds the job.
     async requeue(cause) {
-      await limited(() => job.moveToWait(job.token));
+      if (!wouldBlockClose) await limited(() => job.moveToWait(job.token));
       return Object.assign(new Error('The job went back to its queue.', { cause }), { name: 'WaitingError' });
     },
   };

@@ -34,6 +34,7 @@ interface Setup {
   readonly shape?: (base: Type) => Type;
   readonly scope?: Scope;
   readonly lock?: RedisLockModuleOptions;
+  readonly queueUrl?: string;
   readonly work?: (locks: RedisLockService) => unknown;
 }
 
@@ -50,8 +51,8 @@ async function start({ decorators = [WithLock('customer')], shape = (base) => ba
   const type = shape(Payments);
   Processor({ name: 'payments', scope: scope ?? Scope.DEFAULT }, { concurrency: 3 })(type);
 
-  const options = { connection: { url }, prefix: uniqueKey('bull') };
-  const queue = new Queue<number>('payments', options);
+  const options = { connection: { url: setup.queueUrl ?? url }, prefix: uniqueKey('bull') };
+  const queue = new Queue<number>('payments', options).on('error', () => undefined);
   cleanUp(() => queue.close());
   const lock = { keyPrefix: `${uniqueKey('app')}:`, ...setup.lock };
   const other = await startContext({ lock: { ...lock, shutdownGrace: 0 } });
@@ -62,7 +63,7 @@ async function start({ decorators = [WithLock('customer')], shape = (base) => ba
   const completed = (count: number) => eventually(async () => (await queue.getCompletedCount()) === count);
   /** The jobs that the next worker gets, in its order. */
   const queued = async () => (await queue.getWaiting()).map(({ data, attemptsMade }) => attemptsMade === 0 && data);
-  return { ...nest, other: other.locks, queue, begun, add, completed, queued };
+  return { ...nest, other: other.locks, type, queue, begun, add, completed, queued };
 }
 
 /** Moves the hook that closes the workers to where `@nestjs/bullmq` 11 has it. */
@@ -190,6 +191,21 @@ describe.each([
 
     expect([(await queue.getFailed()).map(({ data }) => data), await queued()]).toEqual([[1], [2]]);
   });
+});
+
+it('waiting jobs do not keep the app open while the Redis of both the queue and the locks is down', async () => {
+  const redis = await startRedis();
+  const { app, locks, other, add, type } = await start({
+    queueUrl: redis.url,
+    lock: { connection: redis.url, commandTimeout: 200 },
+  });
+  app.get(type).worker.on('error', () => undefined);
+  await other.acquire('customer');
+  await add(1, 2, 3);
+  await untilWaiting(locks, 'customer', 3);
+  await redis.kill();
+
+  await expect(app.close()).resolves.toBeUndefined();
 });
 
 it('a job that is fetched during a shutdown goes back, and the worker fetches no more', async () => {
