@@ -19,7 +19,7 @@ const WORKER = { concurrency: 4, stalledInterval: 1_000 };
 @Processor('payments', WORKER)
 class ParallelPayments extends Payments {}
 
-@Processor('payments', WORKER)
+@Processor('delayed-payments', WORKER)
 class ParallelDelayedPayments extends DelayedPayments {}
 
 @Processor('shipments', WORKER)
@@ -37,28 +37,28 @@ const paidOrdersAreShipped: Check = (history) =>
     .filter(({ task }) => isDone(history, task) && !isDone(history, `shipment ${task}`))
     .map(({ task, status }) => `order ${task} got a ${status}, and was paid but not shipped`);
 
-const paymentsRow = (name: string, processor: Type): Row => ({
+const paymentsRow = (name: string, queueName: string, processor: Type): Row => ({
   name,
   page: 'recipes/one-job-per-customer.md',
   module: ({ queueWork }) => {
     const bank: Bank = { collect: ({ customer, invoice }) => queueWork({ id: String(invoice), resource: customer }) };
     return {
-      imports: [BullModule.registerQueue({ name: 'payments' })],
+      imports: [BullModule.registerQueue({ name: queueName })],
       providers: [processor, { provide: Bank, useValue: bank }],
     };
   },
   call: async (invoice, { app }) => {
-    const payment = { customer: String(Math.floor(invoice / 3)), invoice };
-    const queue = app().get<Queue<Payment>>(getQueueToken('payments'));
+    const payment = { customer: `${queueName}-${Math.floor(invoice / 3)}`, invoice };
+    const queue = app().get<Queue<Payment>>(getQueueToken(queueName));
     await queue.add('pay', payment, { jobId: `invoice-${invoice}` });
   },
-  isIdle: isDrained('payments'),
+  isIdle: isDrained(queueName),
   checks: [...EXACTLY_ONCE, atMost(1)],
 });
 
 export const QUEUE_ROWS: readonly Row[] = [
-  paymentsRow('one job per customer', ParallelPayments),
-  paymentsRow('one job per customer, with delays', ParallelDelayedPayments),
+  paymentsRow('one job per customer', 'payments', ParallelPayments),
+  paymentsRow('one job per customer, with delays', 'delayed-payments', ParallelDelayedPayments),
   {
     name: 'a limit in a queue',
     page: 'recipes/limits.md',
