@@ -1,7 +1,7 @@
 import { Inject, Injectable, Scope, type DynamicModule, type InjectionToken, type Provider } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
 import { LeaderElection } from '../engine/leader-election.js';
-import { LockEngine, type EngineInit } from '../engine/lock-engine.js';
+import { LockEngine } from '../engine/lock-engine.js';
 import type { LockStore } from '../engine/store/lock-store.interface.js';
 import type { Clock } from '../engine/time/clock.js';
 import { printValue } from '../errors/print-value.js';
@@ -164,7 +164,7 @@ export function createLocks(
     maxWaiters,
     quantum,
     shutdownGrace,
-    ...spellingsBy(templates),
+    otherSpellingsOf: (key) => templates.otherSpellingsOf(key),
     transactionFinder: transactions,
   });
 
@@ -201,13 +201,6 @@ export function createLocks(
       transactions.onInit((search) => app.start.whenStarted(search));
     },
   });
-}
-
-function spellingsBy(templates: KnownTemplates): Pick<EngineInit, 'canonicalOf' | 'furtherSpellingsOf'> {
-  return {
-    canonicalOf: (key) => templates.otherSpellingsOf(key)[0] ?? key,
-    furtherSpellingsOf: (key) => templates.otherSpellingsOf(key).slice(1),
-  };
 }
 
 function warnOfOptions(given: RedisLockModuleOptionsInput, besideFactory: readonly Setting[], name?: string): void {

@@ -432,12 +432,14 @@ export class RedisLockService {
    */
   async inspect(key: string): Promise<LockInfo | null> {
     RedisLockService.#assertBound(this, 'inspect');
-    const [written, canonical] = this.#spellingsOf(key);
-    const info = (await this.#engine.inspect(written)) ?? (canonical ? await this.#engine.inspect(canonical) : null);
+    for (const each of this.#spellingsOf(key)) {
+      const info = await this.#engine.inspect(each);
+      if (info !== null) return info;
+    }
 
     // A key that is held may come from `list()`, and belong to any program.
-    if (info === null) this.internals.keyChecker?.check(key);
-    return info;
+    this.internals.keyChecker?.check(key);
+    return null;
   }
 
   /**
@@ -502,11 +504,10 @@ export class RedisLockService {
     return keys;
   }
 
-  /** The key as it was written, and its canonical spelling if that differs. */
+  /** The key as it was written, and its other spellings. */
   #spellingsOf(key: unknown): readonly [string, ...string[]] {
     const written = toStoredKey(key);
-    const canonical = this.#engine.canonicalOf(written);
-    return canonical === written ? [written] : [written, canonical];
+    return [written, ...this.#engine.calls.otherSpellingsOf(written)];
   }
 
   #toKey(key: unknown): string {

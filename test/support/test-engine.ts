@@ -1,3 +1,4 @@
+import { NO_MONITOR } from '../../lib/engine/context/lock-monitor.interface.js';
 import { LockEngine, type AcquireOptions, type EngineInit } from '../../lib/engine/lock-engine.js';
 import type { LockLostError } from '../../lib/errors/lock-lost.error.js';
 import type { LockHandle } from '../../lib/engine/lock/lock-handle.js';
@@ -30,8 +31,9 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     maxWaiters = Infinity,
     quantum = { handOvers: 128, ms: 20 },
     shutdownGrace = 0,
-    canonicalOf = (key) => key,
+    otherSpellingsOf,
     transactionFinder,
+    monitor = NO_MONITOR,
   } = init;
   store.givesUp = true;
   const losses: LockLostError[] = [];
@@ -47,7 +49,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     serverChanged: () => undefined,
     wakeUpsFail: () => undefined,
   };
-  const app = { canonicalOf, transactionFinder };
+  const app = { otherSpellingsOf, transactionFinder, monitor };
   const engine = new LockEngine({ store, clock, random, maxWaiters, quantum, shutdownGrace, log, ...app });
   const acquire: TestEngine['acquire'] = async (key, options = {}) =>
     engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_OPTIONS, ...options });
@@ -58,7 +60,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
 
 /** Creates two engines that share their keys and receive each other's messages. */
 export function twoProcesses(
-  init: Pick<EngineInit, 'canonicalOf' | 'transactionFinder' | 'shutdownGrace'> = {},
+  init: Pick<EngineInit, 'otherSpellingsOf' | 'transactionFinder' | 'shutdownGrace'> = {},
 ): [one: TestEngine, other: TestEngine] {
   const clock = new FakeClock();
   const space = new MemoryServer(clock);
@@ -68,4 +70,9 @@ export function twoProcesses(
     return testEngine({ ...init, clock, store });
   };
   return [start(), start()];
+}
+
+/** The spellings of an app in which each key is canonical in lower case. */
+export function lowerCaseOf(key: string): string[] {
+  return key === key.toLowerCase() ? [] : [key.toLowerCase()];
 }

@@ -10,6 +10,10 @@ export interface HoldOptions {
   readonly label?: string | undefined;
   /** The decorated method that runs under the lock, if there is one. */
   readonly target?: string | undefined;
+  /** True if the caller gets the lock without a callback, and releases it itself. */
+  isManual?: boolean | undefined;
+  /** True if the call needs further locks before its work starts: see `HeldLock.begin()`. */
+  readonly isPart?: boolean;
   /** Whether `withLock()` waits for Redis to confirm the release, or only sends it. */
   readonly release: 'confirmed' | 'sent';
   /**

@@ -9,6 +9,8 @@ export interface HoldStart {
   /** When the caller got the lock, on the monotonic clock. */
   readonly heldAt: number;
   readonly handOver: HandOver;
+  /** True if the key was acquired together with others, so that callers may be queued for any of them. */
+  readonly isOneOfSeveral?: boolean;
 }
 
 /**

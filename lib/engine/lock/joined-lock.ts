@@ -1,119 +1,194 @@
-import { LockLostError } from '../../errors/lock-lost.error.js';
+import type { LockLostError } from '../../errors/lock-lost.error.js';
 import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
 import type { EngineContext } from '../context/engine-context.interface.js';
-import { listenForAbort, stopListening } from '../util/abort-listeners.js';
 import type { Claim } from './claim.js';
-import { worstOf, type DroppableHandle } from './held-lock.js';
-import type { HoldOptions } from './hold-options.interface.js';
-import type { LockHandle, LockState } from './lock-handle.js';
-import { newLockController } from './lock-signal.js';
+import { RELEASED_LOCALLY, releasedError, type DroppableHandle, type HeldLock, type LockWatcher } from './held-lock.js';
+import { LockHandle, type Acquisition, type HandleOptions, type LockState } from './lock-handle.js';
+import { LockSignal } from './lock-signal.js';
 import { readTicket, sharedWithInnerCallError, type Ticket } from './ticket.js';
 
 const KEEP_TTL = { minTtl: 1 };
 
+/** The release outcomes which mean that the lock had been lost, worst first. */
+const LOST_OUTCOMES = ['stolen', 'expired'] as const;
+
 /**
- * Several locks that one call has acquired or borrowed separately, and uses as one: a key and its canonical spelling,
- * for example. It is held while all its parts are. It has one handle, because inner calls borrow from the parts.
+ * Joins locks into one, which then owns their handles. Its fencing token is the greatest of theirs.
+ *
+ * @param parts - borrowed parts come first, and the key as the caller wrote it comes last.
+ * @param acquisition - what the caller sees.
+ */
+export function join(parts: readonly LockHandle[], acquisition: Acquisition, options: HandleOptions): LockHandle {
+  const lock = new JoinedLock(parts, acquisition);
+  for (const part of parts.filter(({ fencingToken }) => fencingToken < lock.fencingToken)) {
+    for (const claim of part.claims) claim.raiseToken(lock.fencingToken);
+  }
+
+  return new LockHandle(lock, options, parts.some(({ isContinued }) => isContinued) ? 'continued' : 'acquired');
+}
+
+/**
+ * Several locks that one call uses as one: its keys, their other spellings, and what it has borrowed. It is held while
+ * all its parts are. It has one handle, because inner calls borrow from the parts.
+ *
+ * | State   | Meaning                                                                 | Next            |
+ * |---------|-------------------------------------------------------------------------|-----------------|
+ * | `held`  | the loss of one part ends the others                                    | `lost`, `ended` |
+ * | `lost`  | that has happened                                                       | `ended`         |
+ * | `ended` | the call is over; parts that inner calls or transactions use live on    |                 |
  *
  * `HeldLock` documents the members.
  */
-export class JoinedLock implements LockState {
-  readonly claims: readonly Claim[];
+class JoinedLock implements LockState, LockWatcher {
+  readonly locks: readonly HeldLock[];
   readonly keys: readonly string[];
-  readonly fencingToken: number;
   readonly waitedMs: number;
   readonly acquiredAt: number;
-  readonly target: string | undefined;
-  readonly owner: string;
+  readonly fencingToken: number;
   readonly context: EngineContext;
 
-  readonly #controller = newLockController(() => this.handleEvent());
-  #isAborted = false;
+  readonly #parts: readonly LockHandle[];
+  readonly #signal = new LockSignal(() => this.#check());
+  #state: 'held' | 'lost' | 'ended' = 'held';
+  #loss: LockLostError | undefined;
 
-  /** @param parts - the key as the caller wrote it comes last. */
-  constructor(private readonly parts: readonly LockHandle[]) {
-    const last = parts.at(-1) as LockHandle;
+  // Performance: only nested calls and transactions need the following fields, so they are created on first use.
+  #claims: readonly Claim[] | undefined;
+  #claimsByKey: ReadonlyMap<string, Claim> | undefined;
 
-    this.claims = parts.flatMap(({ claims }) => claims);
-    this.keys = this.claims.flatMap(({ lock }) => lock.keys);
-    this.fencingToken = Math.max(...this.claims.map(({ fencingToken }) => fencingToken));
-    this.waitedMs = last.waitedMs;
-    this.acquiredAt = last.acquiredAt;
-    this.target = last.target;
-    this.owner = last.owner;
-    this.context = (this.claims[0] as Claim).lock.context;
+  constructor(parts: readonly LockHandle[], { keys, waitedMs, acquiredAt }: Acquisition) {
+    this.#parts = parts;
+    this.locks = parts.flatMap(({ locks }) => locks);
+    this.keys = Object.isFrozen(keys) ? keys : Object.freeze([...keys]);
+    this.waitedMs = waitedMs;
+    this.acquiredAt = acquiredAt;
+    this.fencingToken = Math.max(...parts.map(({ fencingToken }) => fencingToken));
+    this.context = this.#last.context;
 
-    for (const { signal } of parts) listenForAbort(signal, this);
+    for (const lock of this.locks) lock.watch(this);
   }
 
-  get isHeld(): boolean {
-    return this.parts.every(({ hasKeys }) => hasKeys);
+  get #last(): HeldLock {
+    return this.locks.at(-1) as HeldLock;
   }
 
-  get loss(): LockLostError | undefined {
-    return this.parts.find(({ loss }) => loss !== undefined)?.loss;
+  get target(): string | undefined {
+    return this.#last.target;
   }
 
-  get signal(): AbortSignal {
-    return this.#controller.signal;
+  get owner(): string {
+    return this.#last.owner;
   }
 
   get expiresAt(): number {
-    return Math.min(...this.parts.map(({ expiresAt }) => expiresAt));
+    return Math.min(...this.locks.map(({ expiresAt }) => expiresAt));
+  }
+
+  get claims(): readonly Claim[] {
+    return (this.#claims ??= this.#parts.flatMap(({ claims }) => claims));
+  }
+
+  claimOn(key: string): Claim | undefined {
+    this.#claimsByKey ??= new Map(this.claims.map((claim) => [claim.key, claim]));
+    return this.#claimsByKey.get(key);
+  }
+
+  has(key: string): boolean {
+    return this.locks.some((lock) => lock.key === key);
+  }
+
+  // Loss
+
+  get isHeld(): boolean {
+    const now = this.context.clock.now();
+    return this.#state === 'held' && this.locks.every((lock) => lock.isHeldAt(now));
+  }
+
+  get loss(): LockLostError | undefined {
+    this.#check();
+    return this.#loss;
+  }
+
+  get signal(): AbortSignal {
+    return this.#signal.signal;
+  }
+
+  /** Looks at the deadlines without waiting for their timers, and at the parts that are no longer watched. */
+  #check(): void {
+    const now = this.context.clock.now();
+    for (const lock of this.locks) {
+      lock.isHeldAt(now);
+      this.onTrouble(lock);
+    }
+  }
+
+  onTrouble(lock: HeldLock): void {
+    if (lock.abortion === undefined) return;
+
+    const { loss, isHeld } = lock;
+    this.#loss ??= loss;
+    this.#signal.abort(lock.abortion.reason);
+    if (loss !== undefined && !isHeld && this.#state === 'held') this.#endOtherParts(lock, loss);
   }
 
   /**
-   * Passes on the abort of a part. The holder may hang, so the other parts are left to expire after a loss. An operator
-   * who has released one spelling wants the thing to be free, so they are released then.
+   * The holder may hang in the middle of its work, so its other keys are left to expire. But an operator who has
+   * released one spelling wants the thing to be free, so the other spellings are released.
    */
-  handleEvent(): void {
-    const aborted = this.parts.find(({ signal }) => signal.aborted);
-    if (aborted === undefined || this.#isAborted) return;
+  #endOtherParts(lost: HeldLock, loss: LockLostError): void {
+    const freesAll = loss.reason === 'forced' && this.locks.length > this.keys.length;
+    const others = this.#parts.filter((part) => !part.isReleased && !part.has(lost.key));
+    this.#state = 'lost';
+    for (const claim of this.claims) claim.abandon();
 
-    this.#isAborted = true;
-    this.#controller.abort(aborted.signal.reason);
-    if (aborted.loss === undefined || aborted.hasKeys) return;
+    for (const part of others) {
+      // A key that its lender still uses cannot be left to expire.
+      const owned = part.claims.filter(({ lender, lock }) => lender === undefined || !lock.isShared);
+      for (const { lock } of owned) lock.loseWith(loss);
 
-    for (const claim of this.claims) claim.isAbandoned = true;
-    for (const part of this.parts.filter(({ hasKeys }) => hasKeys)) {
-      for (const { lock, lender } of part.claims) if (lender === undefined) lock.loseWith(aborted.loss);
+      if (freesAll) part.cancelMinHold();
+      if (freesAll || owned.length === 0) void part.releaseAfterCall();
+    }
+    this.#unwatchLent();
+  }
 
-      // A borrowed part cannot be left to expire, because its lender's lease is still renewed.
-      const isForced = aborted.loss.reason === 'forced';
-      if (isForced) part.cancelMinHold();
-      if (isForced || part.claims.every(({ lender }) => lender !== undefined)) void part.releaseAfterCall();
+  /** A lender may live much longer than this lock, and must not keep it in memory. */
+  #unwatchLent(): void {
+    for (const lock of this.locks) {
+      if (lock.isHeld && this.claimOn(lock.key)?.lender !== undefined) lock.unwatch(this);
     }
   }
 
   stop(reason: unknown): void {
-    for (const part of this.parts) part.stop(reason);
+    for (const lock of this.locks) lock.stop(reason);
   }
 
   onMaxHold(maxHold: number): void {
-    for (const part of this.parts) part.onMaxHold(maxHold);
+    for (const part of this.#parts) part.onMaxHold(maxHold);
   }
 
   applyMinHold(minHold: number): void {
-    for (const part of this.parts) part.applyMinHold(minHold);
+    for (const lock of this.locks) lock.applyMinHold(minHold);
   }
 
   cancelMinHold(): void {
-    for (const part of this.parts) part.cancelMinHold();
+    for (const part of this.#parts) if (!part.isReleased) part.cancelMinHold();
   }
 
-  addHandle(droppable: DroppableHandle | undefined): void {
-    droppable?.watchForDrop();
+  // The handle
+
+  addHandle(): void {
+    // The parts count their own handles.
   }
 
-  onDropped(origin: HoldOptions['origin']): void {
-    for (const claim of this.claims.filter(({ isCallOver }) => !isCallOver)) {
-      claim.leave();
-      claim.lock.onDropped(origin);
-    }
+  watchForDrop(handle: DroppableHandle): void {
+    this.#last.watchForDrop(handle);
   }
 
-  async extend(handle: Pick<LockHandle, 'isHeld'>, duration?: number | string): Promise<void> {
-    await Promise.all(this.claims.map(({ lock }) => lock.extend(handle, duration)));
+  onDropped(): void {
+    this.#state = 'ended';
+    for (const part of this.#parts) part.drop();
+    this.#unwatchLent();
   }
 
   /**
@@ -121,22 +196,22 @@ export class JoinedLock implements LockState {
    * its bearer locks.
    */
   async handOff(handle: Pick<LockHandle, 'isHeld'>, duration?: number | string): Promise<string> {
-    if (!handle.isHeld) throw this.loss ?? this.#releasedError();
-    if (this.claims.some(({ lock }) => lock.isShared)) throw sharedWithInnerCallError();
+    if (!handle.isHeld) throw this.loss ?? releasedError(this.#last.key);
+    if (this.locks.some(({ isShared }) => isShared)) throw sharedWithInnerCallError();
 
     const tickets = new Map<LockHandle, string>();
     try {
-      for (const part of this.parts) tickets.set(part, await part.handOff(duration));
+      for (const part of this.#parts) tickets.set(part, await part.handOff(duration));
     } catch (error) {
       // A part that was handed off cannot be taken back.
-      if (tickets.size > 0) this.stop(this.#releasedError());
+      if (tickets.size > 0) this.stop(releasedError(this.#last.key));
       throw error;
     }
 
     const [ticket = ''] = tickets.values();
     const replacements = [...tickets]
       .filter(([, own]) => own !== ticket)
-      .flatMap(([{ claims }, own]) => claims.map(({ lock }) => [lock.key, valueOf(own)] as const))
+      .flatMap(([{ locks }, own]) => locks.map(({ key }) => [key, valueOf(own)] as const))
       .map(async ([key, value]) => this.context.store.replace?.(key, value, valueOf(ticket), KEEP_TTL));
 
     // If that fails, the key stays taken until the ticket's time is up, and the bearer waits for it.
@@ -145,14 +220,16 @@ export class JoinedLock implements LockState {
   }
 
   release(): Promise<ReleaseOutcome> {
-    for (const { signal } of this.parts) stopListening(signal, this);
+    // A loss that is already due ends all parts, so no transaction keeps some of them.
+    this.#check();
+    this.#state = 'ended';
 
-    // The canonical key goes last, so that its next holder finds the other spellings free.
-    return Promise.all([...this.parts].reverse().map((part) => part.release())).then(worstOf);
-  }
+    // Callers wait for the first key. It goes last, so that its next holder finds the others free.
+    const outcomes = this.#parts.toReversed().map((part) => part.release());
+    this.#unwatchLent();
+    if (outcomes.every((outcome) => outcome === RELEASED_LOCALLY)) return RELEASED_LOCALLY;
 
-  #releasedError(): LockLostError {
-    return new LockLostError({ key: (this.parts.at(-1) as LockHandle).key, reason: 'expired', detail: 'released' });
+    return Promise.all(outcomes).then((all) => LOST_OUTCOMES.find((lost) => all.includes(lost)) ?? 'released');
   }
 }
 

@@ -24,7 +24,7 @@ export function passThroughLock(context: EngineContext, key: string): LockHandle
     handOver: 'local',
   };
 
-  const lock = new HeldLock({ ...context, monitor: NO_MONITOR }, [endlessLease(clock, key)], OPTIONS, start);
+  const lock = new HeldLock({ ...context, monitor: NO_MONITOR }, endlessLease(clock, key), OPTIONS, start);
   return new LockHandle(lock, OPTIONS);
 }
 

@@ -1,6 +1,6 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { MAX_TICKET_LENGTH } from '../../redis-lock.constants.js';
-import type { HeldLeases } from '../lease/lease.interface.js';
+import type { HeldLease } from '../lease/lease.interface.js';
 import type { LockStore } from '../store/lock-store.interface.js';
 import { EXCLUSIVE, permitsOf } from '../store/permits.js';
 
@@ -53,19 +53,18 @@ export function checkTicket(keys: readonly string[], { permits }: { readonly per
 }
 
 /**
- * Checks that a lock with these leases can be handed off.
+ * Checks that a lock with this lease can be handed off.
  *
  * @throws {RedisLockOptionsError}
  */
-export function checkHandOff(store: Pick<LockStore, 'replace'>, leases: HeldLeases, handleCount: number): void {
+export function checkHandOff(store: Pick<LockStore, 'replace'>, lease: HeldLease, handleCount: number): void {
   if (store.replace === undefined) {
     throw handOffError(
       'handOff() does not work on a quorum. Release the lock, and acquire it where it is needed. ' +
         'Another caller may hold it in between.',
     );
   }
-  if (leases.length > 1) throw severalKeysError();
-  if (permitsOf(leases[0].value) !== EXCLUSIVE) {
+  if (permitsOf(lease.value) !== EXCLUSIVE) {
     throw handOffError(
       'handOff() does not work with permits or shared. Release the lock, and acquire it where it is needed. ' +
         'Another caller may hold it in between.',

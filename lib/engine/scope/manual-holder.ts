@@ -36,12 +36,9 @@ export class ManualHolder {
   }
 
   #hold(lock: LockHandle): LockHandle {
-    const { callEndListeners } = lock.claims[0] as Claim;
-    const onEnd = (): void => {
-      callEndListeners.delete(onEnd);
+    (lock.claimOn(lock.key) as Claim).onReturn(() => {
       this.#calls -= 1;
-    };
-    callEndListeners.add(onEnd);
+    });
     this.#latestHold = {};
     return lock;
   }

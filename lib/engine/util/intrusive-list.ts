@@ -14,9 +14,13 @@ export class IntrusiveList<T extends ListLinks<T>> {
   last: T | undefined;
   size = 0;
 
-  /** Inserts a member behind `previous`, by default at the end. */
-  add(member: T, previous: T | undefined = this.last): void {
-    const next = previous?.next;
+  add(member: T): void {
+    this.insert(member, this.last);
+  }
+
+  /** Inserts a member behind `previous`, or else at the front. */
+  insert(member: T, previous: T | undefined): void {
+    const next = previous === undefined ? this.first : previous.next;
     member.previous = previous;
     member.next = next;
 

@@ -10,7 +10,7 @@ jest.unstable_mockModule('../../../lib/engine/util/heap.js', () => ({
   heapPagesSize: () => heap.live + heap.garbage,
   collectGarbage: () => void (heap.garbage = 0),
 }));
-const { MemoryGauge } = await import('../../../lib/engine/memory-gauge.js');
+const { MemoryGauge } = await import('../../../lib/engine/calls/memory-gauge.js');
 
 it('ends a shortage when the app drops its data, although the heap does not change until a collection', async () => {
   const gauge = new MemoryGauge();

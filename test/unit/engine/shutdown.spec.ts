@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { AcquireOptions } from '../../../lib/engine/lock-engine.js';
 import { runHolding } from '../../../lib/engine/scope/async-scope.js';
 import { READERS } from '../../../lib/engine/store/permits.js';
-import { testEngine, twoProcesses, type TestEngine } from '../../support/test-engine.js';
+import { testEngine, twoProcesses, lowerCaseOf, type TestEngine } from '../../support/test-engine.js';
 import { watch } from '../../support/watch.js';
 import { FakeTransaction } from './fake-transactions.js';
 
@@ -16,7 +16,7 @@ let one: TestEngine;
 let other: TestEngine;
 
 beforeEach(() => {
-  [one, other] = twoProcesses({ shutdownGrace: GRACE, canonicalOf: (key) => key.toLowerCase() });
+  [one, other] = twoProcesses({ shutdownGrace: GRACE, otherSpellingsOf: lowerCaseOf });
 });
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => one.clock.setTimer(ms, resolve));

@@ -5,7 +5,7 @@ import type { LockHandle } from '../../../lib/engine/lock/lock-handle.js';
 import { runHolding } from '../../../lib/engine/scope/async-scope.js';
 import { READERS } from '../../../lib/engine/store/permits.js';
 import { LockNotAcquiredError, LockReentryError, RedisLockOptionsError } from '../../../lib/index.js';
-import { twoProcesses, type TestEngine } from '../../support/test-engine.js';
+import { twoProcesses, lowerCaseOf, type TestEngine } from '../../support/test-engine.js';
 import { watch } from '../../support/watch.js';
 import { FakeFinder, FakeTransaction } from './fake-transactions.js';
 
@@ -19,7 +19,7 @@ let finder: FakeFinder;
 
 beforeEach(() => {
   finder = new FakeFinder();
-  [one, other] = twoProcesses({ canonicalOf: (key) => key.toLowerCase(), transactionFinder: finder });
+  [one, other] = twoProcesses({ otherSpellingsOf: lowerCaseOf, transactionFinder: finder });
   tx = new FakeTransaction();
 });
 
@@ -80,7 +80,7 @@ describe('a lock in a transaction', () => {
 
   it('is kept for a transaction that was only opened after it was acquired', async () => {
     const lock = await one.acquire('a');
-    one.engine.keepForTransactions(lock, { transactions: [tx] });
+    one.engine.calls.keepForTransactions(lock, { transactions: [tx] });
     tx.query();
     await lock.release();
 
@@ -146,7 +146,7 @@ describe('a lock with transaction: false', () => {
 
   it('is not kept for a transaction that was opened after it was acquired', async () => {
     const lock = await one.acquire('a');
-    one.engine.keepForTransactions(lock, { transactions: [tx], transaction: false });
+    one.engine.calls.keepForTransactions(lock, { transactions: [tx], transaction: false });
     tx.query();
     await lock.release();
 

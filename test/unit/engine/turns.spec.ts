@@ -65,7 +65,7 @@ describe('the inner calls of one holder', () => {
     const first = await share(outer, 'a');
     const both = watch(share(outer, ['a', 'b']));
 
-    await (await share(first, 'b', { wait: 0 })).release();
+    await (await runHolding(outer, () => share(first, 'b', { wait: 0 }))).release();
     expect(both.value).toBeUndefined();
 
     await first.release();

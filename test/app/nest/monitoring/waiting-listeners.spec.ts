@@ -5,7 +5,7 @@ import { RedisLockService, WithLock, type WithLockOptions } from 'nestjs-redis-l
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { LockTestControl, LockTestServer, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { Dashboard } from '../../../../lib/dashboard/dashboard.js';
-import { MAX_WAITING_LISTENERS } from '../../../../lib/engine/listener-waits.js';
+import { MAX_WAITING_LISTENERS } from '../../../../lib/engine/calls/listener-waits.js';
 import { runWithMarker } from '../../../../lib/engine/scope/async-scope.js';
 import { RequestMarker } from '../../../../lib/engine/scope/client-request.js';
 import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';

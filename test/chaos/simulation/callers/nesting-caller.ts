@@ -1,4 +1,4 @@
-import type { Keys } from '../../../../lib/engine/acquire-options.interface.js';
+import type { Keys } from '../../../../lib/engine/calls/acquire-options.interface.js';
 import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
 import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
 import { runHolding } from '../../../../lib/engine/scope/async-scope.js';

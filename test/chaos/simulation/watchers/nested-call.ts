@@ -99,3 +99,7 @@ export class NestedCall {
     return `${process.name} call ${id} (${keys.join()}, permits ${terms.permits}${inside})`;
   }
 }
+
+export function otherSpellingsOf(key: string): string[] {
+  return key === canonicalOf(key) ? [] : [canonicalOf(key)];
+}

@@ -135,7 +135,7 @@ export abstract class BaseWorld<W extends Weather> {
   /** `isInboxRefused`: whether the server does not allow the process to subscribe. */
   protected newEngine(
     { name, clock }: SimulatedProcess,
-    init: Pick<EngineInit, 'store' | 'quantum' | 'maxWaiters' | 'monitor' | 'canonicalOf' | 'transactionFinder'>,
+    init: Pick<EngineInit, 'store' | 'quantum' | 'maxWaiters' | 'monitor' | 'otherSpellingsOf' | 'transactionFinder'>,
     isInboxRefused = (): boolean => false,
   ): LockEngine {
     const log = {

@@ -11,7 +11,7 @@ import { HandOffs } from '../callers/hand-offs.js';
 import { NESTING_KEYS, NestingCaller, type NestingCallerInit } from '../callers/nesting-caller.js';
 import { ALONE, drawPermits, type Sharing } from '../callers/sharing.js';
 import { SIMULATED_FINDER } from '../callers/simulated-finder.js';
-import { canonicalOf } from '../watchers/nested-call.js';
+import { otherSpellingsOf } from '../watchers/nested-call.js';
 import { NestingWatch } from '../watchers/nesting-watch.js';
 import { ReplacementWatcher } from '../watchers/replacement-watcher.js';
 import { SimulatedLink } from '../process/simulated-link.js';
@@ -264,7 +264,7 @@ export class World extends BaseWorld<Weather> {
     const maxWaiters = random() < 0.1 && this.weather.participants === 'mixed' ? 1 : Infinity;
     const monitor = this.#leaders === 0 ? {} : { monitor: watchCandidates(process, watcher) };
     const transactionFinder = this.#nesting === 0 ? undefined : SIMULATED_FINDER;
-    const init = { store: link, maxWaiters, quantum, canonicalOf, transactionFinder, ...monitor };
+    const init = { store: link, maxWaiters, quantum, otherSpellingsOf, transactionFinder, ...monitor };
     const engine = this.newEngine(process, init, () => link.isInboxRefused);
     const app = { process, links: [link], store: link, engine, candidates: [] };
     this.apps.push(app);

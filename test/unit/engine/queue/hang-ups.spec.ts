@@ -4,7 +4,7 @@ import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
 import { READERS } from '../../../../lib/engine/store/permits.js';
 import { CancellationToken } from '../../../../lib/engine/util/cancellation-token.js';
 import { broken } from '../../../support/tapped-store.js';
-import { testEngine, type TestEngine } from '../../../support/test-engine.js';
+import { testEngine, lowerCaseOf, type TestEngine } from '../../../support/test-engine.js';
 import { watch } from '../../../support/watch.js';
 
 const GONE = new Error('gone');
@@ -15,7 +15,7 @@ type Keys = Parameters<TestEngine['acquire']>[0];
 let world: TestEngine;
 
 beforeEach(() => {
-  world = testEngine({ canonicalOf: (key) => key.toLowerCase() });
+  world = testEngine({ otherSpellingsOf: lowerCaseOf });
   delayReplies();
 });
 

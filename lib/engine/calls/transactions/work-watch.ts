@@ -1,10 +1,11 @@
-import { printValue } from '../../errors/print-value.js';
-import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
-import type { Transaction, TransactionStart } from '../context/transaction.interface.js';
-import type { Claim } from '../lock/claim.js';
-import type { HeldLock } from '../lock/held-lock.js';
-import { locksInScope } from '../scope/async-scope.js';
-import { ManualHolder } from '../scope/manual-holder.js';
+import { printValue } from '../../../errors/print-value.js';
+import { RedisLockOptionsError } from '../../../errors/redis-lock-options.error.js';
+import type { Transaction, TransactionStart } from '../../context/transaction.interface.js';
+import type { Claim } from '../../lock/claim.js';
+import type { HeldLock } from '../../lock/held-lock.js';
+import type { LockHandle } from '../../lock/lock-handle.js';
+import { locksInScope } from '../../scope/async-scope.js';
+import { ManualHolder } from '../../scope/manual-holder.js';
 
 /** How a call knows a transaction: see the methods of `CallTransactions`. */
 export interface Standing {
@@ -38,6 +39,8 @@ export class WorkWatch {
   readonly #works = new Map<Claim, Work>();
   /** Performance: a call leaves this set with its first query, so that a batch of such locks takes linear time. */
   readonly #manualWorks = new Set<Work>();
+  /** Performance: the locks whose works have all queried, so that a query does not look at each key again. */
+  readonly #queriedLocks = new WeakSet<LockHandle>();
   readonly #lateLocks = new WeakSet<HeldLock>();
 
   constructor(
@@ -56,6 +59,11 @@ export class WorkWatch {
     if (mayBeLate && claim.lender === undefined) this.#lateLocks.add(claim.lock);
   }
 
+  /** Call it before adding works to a lock. */
+  reconsider(lock: LockHandle): void {
+    this.#queriedLocks.delete(lock);
+  }
+
   remove(work: Work): void {
     this.#works.delete(work.claim);
     this.#manualWorks.delete(work);
@@ -72,10 +80,12 @@ export class WorkWatch {
     if (queries === 0) for (const lock of this.keptLocks()) this.#lateLocks.delete(lock);
     if (this.#works.size === 0) return;
 
-    const works = this.#runningWorks();
+    const locks = locksInScope().filter((lock) => !this.#queriedLocks.has(lock));
+    const works = this.#runningWorks(locks);
     const late = hasSnapshot ? works.find(({ claim }) => this.#lateLocks.has(claim.lock)) : undefined;
     if (late !== undefined) throw lateLockError(late);
 
+    for (const lock of locks) this.#queriedLocks.add(lock);
     for (const work of works) {
       work.hasQueried = true;
       this.#manualWorks.delete(work);
@@ -84,8 +94,8 @@ export class WorkWatch {
   }
 
   /** The works that the running code is a part of. */
-  #runningWorks(): Work[] {
-    const scoped = locksInScope().flatMap(({ claims }) => claims.flatMap((claim) => this.workOf(claim) ?? []));
+  #runningWorks(locks: readonly LockHandle[]): Work[] {
+    const scoped = locks.flatMap(({ claims }) => claims.flatMap((claim) => this.workOf(claim) ?? []));
     // A helper that awaits something before `acquire()` does not mark its caller. So only a sibling is left out.
     const manual = [...this.#manualWorks].filter(
       ({ standing, holder }) => standing.isCertain || holder === ManualHolder.current,
@@ -95,11 +105,11 @@ export class WorkWatch {
 }
 
 function lateLockError({ claim, target }: Work): RedisLockOptionsError {
-  const lock = target === undefined ? `Lock ${printValue(claim.keys[0])}` : `The lock of ${target}`;
+  const lock = target === undefined ? `Lock ${printValue(claim.key)}` : `The lock of ${target}`;
   const message =
     `${lock} came after its transaction's snapshot, so this query could miss the previous holder's writes. ` +
     'Open the transaction inside the lock, as in withLock(key, () => db.transaction(fn)), ' +
     "or, in SQL, pass READ COMMITTED to the transaction, even if that is the server's default. " +
     "If the lock protects none of the transaction's data, pass transaction: false. See docs/transactions.md#snapshots.";
-  return new RedisLockOptionsError({ option: 'transaction', key: claim.keys[0], message });
+  return new RedisLockOptionsError({ option: 'transaction', key: claim.key, message });
 }

@@ -1,9 +1,8 @@
-import type { Transaction, TransactionStart } from '../context/transaction.interface.js';
-import type { Claim } from '../lock/claim.js';
-import { LockHandle } from '../lock/lock-handle.js';
-import type { ManualHolder } from '../scope/manual-holder.js';
-import { EXCLUSIVE } from '../store/permits.js';
-import { listenForAbort, stopListening } from '../util/abort-listeners.js';
+import type { Transaction, TransactionStart } from '../../context/transaction.interface.js';
+import type { Claim } from '../../lock/claim.js';
+import { LockHandle } from '../../lock/lock-handle.js';
+import type { ManualHolder } from '../../scope/manual-holder.js';
+import { EXCLUSIVE } from '../../store/permits.js';
 import type { CallTransactions } from './call-transactions.js';
 import { WorkWatch, type Work } from './work-watch.js';
 
@@ -95,9 +94,11 @@ export class TransactionKeeper {
     };
   }
 
-  /** Keeps each claim when it ends, for the transactions that its work has used until then. */
-  follow(claims: readonly Claim[], call: FollowedCall): void {
-    for (const claim of claims) {
+  /** Keeps each of the lock's claims when it ends, for the transactions that its work has used until then. */
+  follow(lock: LockHandle, call: FollowedCall): void {
+    for (const transaction of call.transactions.all) this.#locks.get(transaction)?.works.reconsider(lock);
+
+    for (const claim of lock.claims) {
       // Readers and the holders of permits run beside others anyway, so their locks protect no writes.
       if (claim.permits !== EXCLUSIVE) continue;
 
@@ -156,41 +157,39 @@ export class TransactionKeeper {
     return added;
   }
 
-  /** Holds the claim until each of these transactions has ended, unless it keeps the claim's keys already. */
+  /** Holds the claim until each of these transactions has ended, unless it keeps the claim's key already. */
   #keep(claim: Claim, uses: ReadonlyMap<Transaction, Work>): void {
+    const { key } = claim;
     const keepers: Transaction[] = [];
     for (const [transaction, { standing }] of uses) {
-      const known = claim.keys.map((key) => this.#locksOf(transaction).kept.get(key));
-      if (!known.every((kept) => kept?.claim.canLend)) keepers.push(transaction);
-      else if (standing.lendingStart === undefined) for (const kept of known as KeptKey[]) kept.start = undefined;
+      const kept = this.#locksOf(transaction).kept.get(key);
+      if (kept?.claim.canLend !== true) keepers.push(transaction);
+      else if (standing.lendingStart === undefined) kept.start = undefined;
     }
     if (keepers.length === 0) return;
 
     const lock = new LockHandle(claim.lock, { release: 'sent' }, claim.keep());
-    const { runningLenders } = claim;
-    const notify = (): void => {
-      notifyAll(keepers.flatMap((each) => claim.keys.map((key) => this.#locksOf(each).waiters.get(key))));
-    };
-    for (const { callEndListeners } of runningLenders) callEndListeners.add(notify);
+    const notify = (): void => notifyAll(keepers.map((each) => this.#locksOf(each).waiters.get(key)));
+    const subscriptions = claim.runningLenders.map((lender) => lender.onReturn(notify));
 
     const release = (): void => {
       if (lock.isReleased) return;
 
-      for (const { callEndListeners } of runningLenders) callEndListeners.delete(notify);
-      stopListening(lock.signal, onAbort);
-      this.#count(claim, -1);
+      for (const unsubscribe of subscriptions) unsubscribe();
+      claim.lock.unwatch(watcher);
+      this.#count(key, -1);
       void lock.releaseAfterCall();
     };
-    // If one of several keys is lost, the transaction's next call would otherwise wait for the others to expire.
-    const onAbort = { handleEvent: () => !lock.hasKeys && release() };
-    listenForAbort(lock.signal, onAbort);
-    this.#count(claim, 1);
+    // A lost lock may still have its key. The transaction's next call would then wait for that key to expire.
+    const watcher = { onTrouble: () => !lock.hasKeys && release() };
+    claim.lock.watch(watcher);
+    this.#count(key, 1);
 
     let openCount = keepers.length;
     for (const transaction of keepers) {
       const { kept } = this.#locksOf(transaction);
       const start = uses.get(transaction)?.standing.lendingStart;
-      for (const key of claim.keys) kept.set(key, { claim, start });
+      kept.set(key, { claim, start });
       // When a later transaction ends, the keys that were kept under its start become free to borrow.
       if (start?.transaction !== transaction) start?.transaction.onEnd(notify);
 
@@ -202,12 +201,10 @@ export class TransactionKeeper {
     notify();
   }
 
-  #count({ keys }: Claim, change: 1 | -1): void {
-    for (const key of keys) {
-      const count = (this.#keptCounts.get(key) ?? 0) + change;
-      if (count === 0) this.#keptCounts.delete(key);
-      else this.#keptCounts.set(key, count);
-    }
+  #count(key: string, change: 1 | -1): void {
+    const count = (this.#keptCounts.get(key) ?? 0) + change;
+    if (count === 0) this.#keptCounts.delete(key);
+    else this.#keptCounts.set(key, count);
   }
 
   #locksOf(transaction: Transaction): LocksOfTransaction {

@@ -1,4 +1,4 @@
-import type { Transaction, TransactionStart } from '../context/transaction.interface.js';
+import type { Transaction, TransactionStart } from '../../context/transaction.interface.js';
 
 /** The open transactions that one call may be in, by how the call knows them. */
 export class CallTransactions {

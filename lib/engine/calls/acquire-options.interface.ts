@@ -1,6 +1,7 @@
-import type { Transaction } from './context/transaction.interface.js';
-import type { HoldOptions } from './lock/hold-options.interface.js';
-import type { WaitOptions } from './queue/wait-request.js';
+import type { Transaction } from '../context/transaction.interface.js';
+import type { HoldOptions } from '../lock/hold-options.interface.js';
+import type { LockHandle } from '../lock/lock-handle.js';
+import type { WaitOptions } from '../queue/wait-request.js';
 
 /** The keys of one call, sorted and distinct. */
 export type Keys = readonly [string, ...string[]];
@@ -15,8 +16,6 @@ export interface AcquireOptions extends WaitOptions, HoldOptions {
   readonly transactions?: readonly Transaction[] | undefined;
   /** A library's object for one more transaction, or `false` if no transaction may keep the lock. */
   readonly transaction?: object | false | undefined;
-  /** True if the caller gets the lock without a callback, and releases it itself. */
-  isManual?: boolean;
   /** True if the caller handles an event, whatever its `wait`. */
   readonly isListener?: boolean | undefined;
   /** The keys for the values that a handler's pipes have produced. They are another spelling of the call's keys. */
@@ -26,6 +25,9 @@ export interface AcquireOptions extends WaitOptions, HoldOptions {
   /** Set for a listener that waits without a time limit: see listener-waits.ts. */
   readonly asListener?: ListenerLimits | undefined;
 }
+
+/** The lock algorithm: gets the keys from the store, just as they are written. */
+export type AcquireKeys = (keys: Keys, options: AcquireOptions) => Promise<LockHandle>;
 
 export interface ListenerLimits {
   /** Whether the listener waits for a key that its caller holds, instead of failing at once. */

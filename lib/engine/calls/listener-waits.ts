@@ -1,13 +1,13 @@
-import { LockBackendError } from '../errors/lock-backend.error.js';
-import { explainRefusal, LockNotAcquiredError, replaceMessage } from '../errors/lock-not-acquired.error.js';
-import { LockQueueFullError } from '../errors/lock-queue-full.error.js';
-import { LockReentryError } from '../errors/lock-reentry.error.js';
-import { DEFAULT_WAIT_MS } from '../redis-lock.constants.js';
-import type { AcquireOptions, Keys } from './acquire-options.interface.js';
-import type { LockHandle } from './lock/lock-handle.js';
-import type { WaitingListener } from './queue/wait-request.js';
-import { locksInScope } from './scope/async-scope.js';
-import { currentRequest } from './scope/client-request.js';
+import { LockBackendError } from '../../errors/lock-backend.error.js';
+import { explainRefusal, LockNotAcquiredError, replaceMessage } from '../../errors/lock-not-acquired.error.js';
+import { LockQueueFullError } from '../../errors/lock-queue-full.error.js';
+import { LockReentryError } from '../../errors/lock-reentry.error.js';
+import { DEFAULT_WAIT_MS } from '../../redis-lock.constants.js';
+import type { AcquireOptions, Keys, ListenerLimits } from './acquire-options.interface.js';
+import type { LockHandle } from '../lock/lock-handle.js';
+import type { WaitingListener } from '../queue/wait-request.js';
+import { locksInScope } from '../scope/async-scope.js';
+import { currentRequest } from '../scope/client-request.js';
 import type { CallTransactions } from './transactions/call-transactions.js';
 import type { TransactionKeeper } from './transactions/transaction-keeper.js';
 import { MemoryGauge } from './memory-gauge.js';
@@ -23,7 +23,12 @@ const NO_MEMORY = 'This process has no memory left for waiting events: see docs/
 /** How long a queue has to stand still before a listener that may be blocking the holder is refused. */
 const DEADLOCK_MS = 60_000;
 
-type Acquire = (keys: Keys, options: AcquireOptions) => Promise<LockHandle>;
+/** The terms on which one listener may request its lock. */
+export interface Admission {
+  readonly options: AcquireOptions;
+  /** Call it with the acquisition. Returns what the listener gets. */
+  follow(acquiring: Promise<LockHandle>): Promise<LockHandle>;
+}
 
 /**
  * Sets the limits of listeners, which otherwise wait for as long as it takes. Each limit prevents something worse than
@@ -46,37 +51,33 @@ export class ListenerWaits {
   constructor(
     private readonly engineId: object,
     private readonly keeper: TransactionKeeper,
-    private readonly transactionsOf: (options: AcquireOptions) => CallTransactions,
-    private readonly acquireInScope: Acquire,
   ) {}
 
   /** Call it in the listener's async context. */
-  acquire(keys: Keys, given: AcquireOptions): Promise<LockHandle> {
+  admit(keys: Keys, given: AcquireOptions, transactions: CallTransactions): Admission {
     const state = memory.read();
-    if (state === 'exhausted') return Promise.reject(noMemoryError(keys[0]));
+    if (state === 'exhausted') throw noMemoryError(keys[0]);
+    if (state !== 'ample' && given.wait !== 0) return { options: { ...given, wait: 0 }, follow: followSingleTry };
+    if (given.asListener === undefined) return { options: given, follow: (acquiring) => memory.track(acquiring) };
 
-    const mayWait = state === 'ample' || given.wait === 0;
-    return memory.track(mayWait ? this.#acquireWithLimits(keys, given) : this.#tryOnce(keys, given));
+    const options = this.#limit(keys, given, given.asListener, transactions);
+    if (this.#waiting < MAX_WAITING_LISTENERS) return { options, follow: this.#count };
+
+    const reason = `${MAX_WAITING_LISTENERS} other events were already waiting in this process.`;
+    return {
+      options: { ...options, wait: Math.max(DEFAULT_WAIT_MS, given.asListener.minWait ?? 0) },
+      follow: (acquiring) => memory.track(explained(acquiring, reason)),
+    };
   }
 
-  /** A held key is not reported as busy, because `onBusy: 'skip'` would then drop the event without a word. */
-  #tryOnce(keys: Keys, given: AcquireOptions): Promise<LockHandle> {
-    const trying = this.acquireInScope(keys, { ...given, wait: 0 }).catch((error: unknown) => {
-      throw error instanceof LockNotAcquiredError ? noMemoryError(error.key ?? keys[0]) : error;
-    });
-    return explained(trying, NO_MEMORY);
-  }
-
-  #acquireWithLimits(keys: Keys, given: AcquireOptions): Promise<LockHandle> {
-    if (given.asListener === undefined) return this.acquireInScope(keys, given);
-
-    const transactions = this.transactionsOf(given);
+  /** Returns options that end the listener's wait if it looks like a deadlock. */
+  #limit(keys: Keys, given: AcquireOptions, limits: ListenerLimits, transactions: CallTransactions): AcquireOptions {
     const locks = [...locksInScope(), ...(currentRequest()?.heldLocks ?? [])];
-    const waitsForCaller = given.reentry === 'fail' && given.asListener.waitsForCaller;
+    const waitsForCaller = given.reentry === 'fail' && limits.waitsForCaller;
     const holder = waitsForCaller
       ? locksInScope(this.engineId).find((lock) => keys.some((key) => lock.keys.includes(key)))
       : undefined;
-    const minWait = given.asListener.minWait ?? 0;
+    const minWait = limits.minWait ?? 0;
 
     const refusalAfter: WaitingListener['refusalAfter'] = (stalledMs, key) => {
       if (stalledMs < DEFAULT_WAIT_MS) return undefined;
@@ -92,27 +93,30 @@ export class ListenerWaits {
       return hasTransaction || locks.some(({ isHeld }) => isHeld) ? deadlockError(key, stalledMs) : undefined;
     };
 
-    const options: AcquireOptions = {
+    return {
       ...given,
       reentry: holder === undefined ? given.reentry : 'wait',
       listener: { target: given.target, refusalAfter },
     };
-    if (this.#waiting < MAX_WAITING_LISTENERS) return this.#wait(keys, options);
-
-    const acquiring = this.acquireInScope(keys, { ...options, wait: Math.max(DEFAULT_WAIT_MS, minWait) });
-    return explained(acquiring, `${MAX_WAITING_LISTENERS} other events were already waiting in this process.`);
   }
 
-  #wait(keys: Keys, options: AcquireOptions): Promise<LockHandle> {
-    const acquiring = this.acquireInScope(keys, options);
+  readonly #count = (acquiring: Promise<LockHandle>): Promise<LockHandle> => {
     const onSettled = (): void => {
       this.#waiting -= 1;
     };
 
     this.#waiting += 1;
     acquiring.then(onSettled, onSettled);
-    return acquiring;
-  }
+    return memory.track(acquiring);
+  };
+}
+
+/** A held key is not reported as busy, because `onBusy: 'skip'` would then drop the event without a word. */
+function followSingleTry(acquiring: Promise<LockHandle>): Promise<LockHandle> {
+  const trying = acquiring.catch((error: unknown) => {
+    throw error instanceof LockNotAcquiredError ? noMemoryError(error.key as string) : error;
+  });
+  return memory.track(explained(trying, NO_MEMORY));
 }
 
 /** Adds the reason why the listener could not wait longer to its error. */

@@ -1,10 +1,11 @@
 // Adds what is known about a refused caller to its error. The queue that creates the error only knows one key.
-import { explainRefusal, type LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
-import { hide, type RedisLockError } from '../errors/redis-lock.error.js';
+import { explainRefusal, type LockNotAcquiredError } from '../../errors/lock-not-acquired.error.js';
+import { hide, type RedisLockError } from '../../errors/redis-lock.error.js';
 import type { Keys } from './acquire-options.interface.js';
-import type { Transaction } from './context/transaction.interface.js';
-import { locksInScope } from './scope/async-scope.js';
-import { currentRequest } from './scope/client-request.js';
+import type { Transaction } from '../context/transaction.interface.js';
+import { locksInScope } from '../scope/async-scope.js';
+import { currentRequest } from '../scope/client-request.js';
+import type { OtherSpellings } from './spellings.js';
 import type { TransactionKeeper } from './transactions/transaction-keeper.js';
 
 /** How many of a refused caller's other keys its error names. */
@@ -38,8 +39,9 @@ export function nameHeldLocks(
 }
 
 /** Apps compare the error's key with their own, to tell their refusal from that of an inner call. */
-export function useWrittenKey(error: RedisLockError, keys: Keys, canonicalOf: (key: string) => string): void {
-  if (error.key === undefined || keys.includes(error.key)) return;
+export function useWrittenKey(error: RedisLockError, keys: Keys, otherSpellingsOf: OtherSpellings): void {
+  const refused = error.key;
+  if (refused === undefined || keys.includes(refused)) return;
 
-  hide(error, { key: keys.find((key) => canonicalOf(key) === error.key) ?? keys[0] });
+  hide(error, { key: keys.find((key) => otherSpellingsOf(key).includes(refused)) ?? keys[0] });
 }

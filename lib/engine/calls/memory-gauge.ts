@@ -1,5 +1,5 @@
-import { realNow } from './time/real-time.js';
-import { collectGarbage, heapPagesSize, memoryLimits, memoryUse, type MemoryUse } from './util/heap.js';
+import { realNow } from '../time/real-time.js';
+import { collectGarbage, heapPagesSize, memoryLimits, memoryUse, type MemoryUse } from '../util/heap.js';
 
 /**
  * The fills from which memory is scarce. Beside a few calls, the growth is probably the app's own data, so it may go

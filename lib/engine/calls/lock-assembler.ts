@@ -1,0 +1,195 @@
+import { LockLostError } from '../../errors/lock-lost.error.js';
+import { explainManualHolder, LockNotAcquiredError } from '../../errors/lock-not-acquired.error.js';
+import { LockReentryError } from '../../errors/lock-reentry.error.js';
+import { Claim } from '../lock/claim.js';
+import { HeldLock } from '../lock/held-lock.js';
+import { join } from '../lock/joined-lock.js';
+import { LockHandle } from '../lock/lock-handle.js';
+import { WaitLimit } from '../lock/wait-limit.js';
+import { EXCLUSIVE } from '../store/permits.js';
+import type { Clock } from '../time/clock.js';
+import { cancelWith, unlessAborted } from '../util/abort-listeners.js';
+import { CancellationToken } from '../util/cancellation-token.js';
+import type { AcquireKeys, AcquireOptions, Keys } from './acquire-options.interface.js';
+import { acquireSpellings, releaseUnused } from './spelling-acquirer.js';
+import { groupsWithout } from './spellings.js';
+import type { CallTransactions } from './transactions/call-transactions.js';
+import type { FollowedCall, TransactionKeeper } from './transactions/transaction-keeper.js';
+
+/** Stops the wait of a call whose transaction has begun to keep one of its keys. No caller sees it. */
+const KEPT = new Error('A transaction of this call keeps the key.');
+
+/** A call whose lock is more than its keys from the store. */
+export interface AssemblyRequest extends FollowedCall {
+  /** The keys as the caller wrote them. */
+  readonly keys: Keys;
+  /** Each spelling of those keys, from the canonical to the written one. */
+  readonly spellings: readonly Keys[];
+  readonly options: AcquireOptions;
+  /** The locks of the caller's outer calls, the innermost first. It may borrow from them. */
+  readonly outer: readonly LockHandle[];
+}
+
+/** A claim that a call may borrow. */
+interface Offer {
+  readonly lender: Claim;
+  /** The claims of the call's outer calls on that key. */
+  readonly outer: readonly Claim[];
+}
+
+interface Parts {
+  readonly borrowed: readonly LockHandle[];
+  readonly acquired: readonly LockHandle[];
+}
+
+/**
+ * Puts a call's lock together, if the store alone cannot grant it. Two rules decide what it consists of:
+ *
+ * - A call needs its keys in each of their spellings.
+ * - A key that the caller's outer calls or transactions hold is borrowed, because waiting for it would never end.
+ */
+export class LockAssembler {
+  constructor(
+    private readonly clock: Clock,
+    private readonly keeper: TransactionKeeper,
+    private readonly acquireKeys: AcquireKeys,
+  ) {}
+
+  async acquire(request: AssemblyRequest): Promise<LockHandle> {
+    const { keys, options } = request;
+    const limit = new WaitLimit(this.clock, options.wait, options.signal);
+
+    let parts = await this.#tryWithTransactions(request, limit);
+    while (parts === undefined) parts = await this.#tryWithTransactions(request, limit);
+
+    const all = [...parts.borrowed, ...parts.acquired];
+    const acquisition = { keys, waitedMs: limit.waitedMs, acquiredAt: Math.floor(this.clock.epoch()) };
+    const { release, origin } = options;
+    const lock =
+      all.length === 1 ? (all[0] as LockHandle).describeAs(acquisition) : join(all, acquisition, { release, origin });
+    if (options.isManual === true) lock.markAsManual();
+
+    const acquired = parts.acquired.flatMap(({ locks }) => locks);
+    if (acquired.length > 0) HeldLock.begin(acquired, lock, options.maxHold);
+    if (request.transactions.all.length > 0) this.keeper.follow(lock, request);
+    lock.applyMinHold(options.minHold);
+    return lock;
+  }
+
+  /** Like `#tryGetParts()`, but also stops waiting once the call can borrow a key from one of its transactions. */
+  async #tryWithTransactions(request: AssemblyRequest, limit: WaitLimit): Promise<Parts | undefined> {
+    const transactions = lendingTransactionsOf(request);
+    const keys = [...new Set(request.spellings.flat())];
+    const offers = keys.flatMap((key) => this.#findOffer(key, request, transactions) ?? []);
+    if (transactions.all.length === 0) return this.#tryGetParts(request, offers, limit);
+
+    const token = new CancellationToken(limit.signal?.hangUp);
+    const stopWatching = this.keeper.watch(keys, transactions, () => token.cancel(KEPT));
+    const getParts = () => this.#tryGetParts(request, offers, limit.withSignal(token));
+    try {
+      return await (limit.signal === undefined ? getParts() : cancelWith(limit.signal, token, getParts));
+    } catch (error) {
+      if (error === KEPT) return undefined;
+      throw error;
+    } finally {
+      stopWatching();
+    }
+  }
+
+  /** Finds the innermost claim on the key that can be borrowed. */
+  #findOffer(key: string, request: AssemblyRequest, transactions: CallTransactions): Offer | undefined {
+    const { permits, target } = request.options;
+    const outer = request.outer.flatMap((lock) => lock.claimOn(key) ?? []);
+    const [lender] = outer
+      .filter(({ canLend }) => canLend)
+      .concat(this.keeper.lendersOf(key, transactions, outer))
+      .sort((one, other) => other.serial - one.serial);
+    if (lender === undefined) return undefined;
+
+    if (lender.covers(permits)) return { lender, outer };
+    throw new LockReentryError(key, { holder: lender.lock.target, caller: target, cannotShare: true });
+  }
+
+  /** Resolves with `undefined` if one part was lost while the call waited for another, or for its turn. */
+  async #tryGetParts(
+    { spellings, options }: AssemblyRequest,
+    offers: readonly Offer[],
+    limit: WaitLimit,
+  ): Promise<Parts | undefined> {
+    const claims = offers.map(({ lender, outer }) => lender.lend(options.permits, outer));
+    const missing = groupsWithout(
+      spellings,
+      claims.map(({ key }) => key),
+    );
+    // Only the handle that the caller gets can be forgotten.
+    const origin = claims.length + missing.length === 1 ? options.origin : undefined;
+    const partOptions = { ...options, origin, signal: limit.signal, calledAt: limit.since, isPart: true };
+
+    const borrowed = claims.map((claim) => new LockHandle(claim.lock, partOptions, claim));
+    const resumed = claims.filter(({ isResumed }) => isResumed);
+    let acquired: readonly LockHandle[] = [];
+    const giveBack = (): void => {
+      releaseUnused(acquired);
+      for (const part of borrowed) void part.releaseAfterCall();
+    };
+
+    try {
+      if (claims.length > 0) await waitForTurn(claims, limit);
+      for (const claim of resumed) await this.#waitForMinHold(claim, limit);
+      if (missing.length > 0) acquired = await acquireSpellings(missing, partOptions, limit, this.acquireKeys);
+      if (resumed.length > 0) await Promise.all(resumed.map((claim) => resume(claim, options)));
+
+      const hasAll = [...borrowed, ...acquired].every(({ hasKeys }) => hasKeys);
+      if (hasAll && !offers.some(({ lender }) => lender.isAbandoned)) return { borrowed, acquired };
+    } catch (error) {
+      const isPartLost = error instanceof LockLostError && error !== options.signal?.reason;
+      if (!isPartLost) {
+        giveBack();
+        throw error;
+      }
+    }
+
+    giveBack();
+    if (claims.length === 0 && limit.leftMs === 0) throw limit.refusal(spellings.flat()[0] as string);
+    return undefined;
+  }
+
+  /** The `minHold` of a transaction's previous call keeps out everybody, also that transaction. */
+  async #waitForMinHold({ lock, key }: Claim, limit: WaitLimit): Promise<void> {
+    const minHoldLeft = lock.isHeld ? lock.minHoldLeft : 0;
+    if (minHoldLeft === 0) return;
+    if (minHoldLeft > limit.leftMs) throw limit.refusal(key);
+
+    const isOver = new Promise<void>((resolve) => this.clock.setTimer(minHoldLeft, resolve, 'process', 'steady'));
+    await unlessAborted(limit.signal, isOver);
+  }
+}
+
+/**
+ * A listener, and other work that nobody awaits, inherits the transaction in which it was started, but usually writes
+ * outside it. So it has to see the commit, unless it is given that transaction.
+ */
+function lendingTransactionsOf({ transactions, options: { reentry, isListener } }: AssemblyRequest): CallTransactions {
+  const isDetached = reentry === 'wait' || (isListener === true && reentry !== 'share');
+  return isDetached ? transactions.givenOnly : transactions;
+}
+
+async function waitForTurn(claims: readonly Claim[], limit: WaitLimit): Promise<void> {
+  try {
+    await Claim.waitForTurn(claims, limit);
+  } catch (error) {
+    const isRefusal = error instanceof LockNotAcquiredError && error !== limit.signal?.reason;
+    const awaited = isRefusal ? claims.find(({ key }) => key === error.key) : undefined;
+    if (awaited?.lock.isHeldManually === true) explainManualHolder(error);
+    throw error;
+  }
+}
+
+/** A lock that only a transaction keeps begins anew for the call that borrows it. */
+async function resume(claim: Claim, options: AcquireOptions): Promise<void> {
+  const { lock } = claim;
+
+  // The limits apply to the whole lock, so they must not end it for a call that runs beside this one.
+  if (claim.permits === EXCLUSIVE) await lock.setLimits(options);
+  claim.raiseToken(lock.latestToken + 1);
+}
