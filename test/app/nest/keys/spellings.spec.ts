@@ -225,6 +225,16 @@ describe('a plain string with a colon in a value', () => {
     });
   });
 
+  it('is inspected and released in each of its spellings', async () => {
+    const { one, other, held } = await startReplicas();
+    await one.withLock(grant('a', 'b:c'), async () => {
+      expect(await other.inspect('grant:a:b:c')).toMatchObject({ key: grant('a', 'b:c') });
+    });
+
+    await one.withLock('grant:a:b:c', { minHold: '1m' }, () => undefined);
+    expect([await other.forceRelease('grant:a:b:c'), await held()]).toEqual([true, []]);
+  });
+
   it("is not blocked by a client's value if it has a template of its own", async () => {
     const { one, other, held } = await startReplicas();
     await other.acquire(lockKey`cart:${'7:items'}`);
