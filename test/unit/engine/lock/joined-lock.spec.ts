@@ -1,6 +1,7 @@
 // Several keys and several spellings are the same kind of lock, so each case runs for all of them.
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { NO_MONITOR, type MonitoredLock } from '../../../../lib/engine/context/lock-monitor.interface.js';
+import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
 import { runHolding } from '../../../../lib/engine/scope/async-scope.js';
 import { broken } from '../../../support/tapped-store.js';
 import { lowerCaseOf, testEngine, type TestEngine } from '../../../support/test-engine.js';
@@ -60,7 +61,7 @@ describe.each([
     ]);
   });
 
-  it.each([
+  it.each<[string, Partial<AcquireOptions>, () => void]>([
     ['an outage', { ttl: 3_000 }, () => world.store.intercept('renew', () => Promise.reject(broken()))],
     ['maxHold', { maxHold: 1_000 }, () => undefined],
     ['a shutdown', {}, () => void world.engine.shutdown.close()],
