@@ -9,6 +9,7 @@
 import { nativeClock } from '../engine/time/clock.js';
 import { LockClosedError } from '../errors/lock-closed.error.js';
 import { queueJobOf, type QueueJob } from '../nest/messages/queue-job.js';
+import { logUnhandled } from '../nest/messages/unhandled-log.js';
 import { isObject } from '../nest/reflection/discovery.js';
 import { jobRefusals, type JobRefusal } from './call/call-policy.js';
 import { serviceOf } from './direct/direct-call.js';
@@ -61,6 +62,7 @@ async function runOrRequeue(call: ProcessorCall, queueJob: QueueJob, work: () =>
     if (refusal.error === undefined && !shutdown.hasInterrupted) throw error;
 
     if (shutdown.hasBegun) await queueJob.stopFetching(modules);
+    else logUnhandled('jobRequeued', call.method.target, refusal.error);
     await turnToRequeue(arrival);
     throw await queueJob.requeue(error);
   } finally {

@@ -13,7 +13,7 @@ const FIRST_PERIOD_MS = 1_000;
 const PERIOD_GROWTH = 4;
 const LONGEST_PERIOD_MS = 60_000;
 
-type Line = 'eventNotHandled' | 'messageNotHandled' | 'listenerRefused';
+type Line = 'eventNotHandled' | 'messageNotHandled' | 'listenerRefused' | 'jobRequeued';
 
 /** The ongoing floods, by handler and error code. All apps in the process share them, as they share Nest's logger. */
 const floods = new Map<string, Flood>();

@@ -107,7 +107,7 @@ it("jobs outlast an outage of the locks' Redis", async () => {
 
 it('a job goes back to its queue while Redis denies the lock', async () => {
   const redis = await startRedis();
-  const { queue, add, completed, begun } = await start({ lock: { connection: redis.url } });
+  const { queue, add, completed, begun, log } = await start({ lock: { connection: redis.url } });
   await redis.command('ACL', 'SETUSER', 'default', 'resetkeys');
   const [job] = await add(1);
   await eventually(async () => ((await queue.getJob(job?.id ?? ''))?.attemptsStarted ?? 0) > 1);
@@ -116,6 +116,7 @@ it('a job goes back to its queue while Redis denies the lock', async () => {
 
   await completed(1);
   expect(begun).toEqual([1]);
+  expect(log.at('warn')).toContainEqual(expect.stringContaining('Payments.process'));
 });
 
 it('a wait on the decorator fails the job, and only the queue records that', async () => {
