@@ -156,7 +156,7 @@ export class Calls {
   addSpellings(lock: LockHandle, added: LockHandle): LockHandle {
     const { keys, acquiredAt, releaseMode } = lock;
     const waitedMs = lock.waitedMs + added.waitedMs;
-    return join([added, lock], { keys, acquiredAt, waitedMs }, { release: releaseMode });
+    return join([added, lock], keys, { release: releaseMode }).describeAs({ keys, acquiredAt, waitedMs });
   }
 
   /** Makes a held lock last until the transactions that are open now have ended, if its work goes on to use them. */

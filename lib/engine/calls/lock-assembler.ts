@@ -63,10 +63,9 @@ export class LockAssembler {
     while (parts === undefined) parts = await this.#tryWithTransactions(request, limit);
 
     const all = [...parts.borrowed, ...parts.acquired];
-    const acquisition = { keys, waitedMs: limit.waitedMs, acquiredAt: Math.floor(this.clock.epoch()) };
     const { release, origin } = options;
-    const lock =
-      all.length === 1 ? (all[0] as LockHandle).describeAs(acquisition) : join(all, acquisition, { release, origin });
+    const lock = all.length === 1 ? (all[0] as LockHandle) : join(all, keys, { release, origin });
+    lock.describeAs({ keys, waitedMs: limit.waitedMs, acquiredAt: Math.floor(this.clock.epoch()) });
     if (options.isManual === true) lock.markAsManual();
 
     const acquired = parts.acquired.flatMap(({ locks }) => locks);

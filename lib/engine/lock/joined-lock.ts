@@ -3,7 +3,7 @@ import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
 import type { EngineContext } from '../context/engine-context.interface.js';
 import type { Claim } from './claim.js';
 import { RELEASED_LOCALLY, releasedError, type DroppableHandle, type HeldLock, type LockWatcher } from './held-lock.js';
-import { LockHandle, type Acquisition, type HandleOptions, type LockState } from './lock-handle.js';
+import { LockHandle, type HandleOptions, type LockState } from './lock-handle.js';
 import { LockSignal } from './lock-signal.js';
 import { readTicket, sharedWithInnerCallError, type Ticket } from './ticket.js';
 
@@ -16,12 +16,12 @@ const LOST_OUTCOMES = ['stolen', 'expired'] as const;
  * Joins locks into one, which then owns their handles. Its fencing token is the greatest of theirs.
  *
  * @param parts - borrowed parts come first, and the key as the caller wrote it comes last.
- * @param acquisition - what the caller sees.
+ * @param keys - the keys as the caller wrote them.
  */
-export function join(parts: readonly LockHandle[], acquisition: Acquisition, options: HandleOptions): LockHandle {
-  const lock = new JoinedLock(parts, acquisition);
-  for (const part of parts.filter(({ fencingToken }) => fencingToken < lock.fencingToken)) {
-    for (const claim of part.claims) claim.raiseToken(lock.fencingToken);
+export function join(parts: readonly LockHandle[], keys: readonly string[], options: HandleOptions): LockHandle {
+  const lock = new JoinedLock(parts, keys);
+  for (const part of parts) {
+    if (part.fencingToken < lock.fencingToken) for (const claim of part.claims) claim.raiseToken(lock.fencingToken);
   }
 
   return new LockHandle(lock, options, parts.some(({ isContinued }) => isContinued) ? 'continued' : 'acquired');
@@ -42,34 +42,45 @@ export function join(parts: readonly LockHandle[], acquisition: Acquisition, opt
 class JoinedLock implements LockState, LockWatcher {
   readonly locks: readonly HeldLock[];
   readonly keys: readonly string[];
-  readonly waitedMs: number;
-  readonly acquiredAt: number;
   readonly fencingToken: number;
   readonly context: EngineContext;
 
   readonly #parts: readonly LockHandle[];
-  readonly #signal = new LockSignal(() => this.#check());
   #state: 'held' | 'lost' | 'ended' = 'held';
   #loss: LockLostError | undefined;
 
-  // Performance: only nested calls and transactions need the following fields, so they are created on first use.
+  // Performance: most locks never need the following fields, so they are created on first use.
+  #signal: LockSignal | undefined;
   #claims: readonly Claim[] | undefined;
   #claimsByKey: ReadonlyMap<string, Claim> | undefined;
 
-  constructor(parts: readonly LockHandle[], { keys, waitedMs, acquiredAt }: Acquisition) {
-    this.#parts = parts;
-    this.locks = parts.flatMap(({ locks }) => locks);
-    this.keys = Object.isFrozen(keys) ? keys : Object.freeze([...keys]);
-    this.waitedMs = waitedMs;
-    this.acquiredAt = acquiredAt;
-    this.fencingToken = Math.max(...parts.map(({ fencingToken }) => fencingToken));
-    this.context = this.#last.context;
+  constructor(parts: readonly LockHandle[], keys: readonly string[]) {
+    // Performance: `flatMap()` and `Math.max(...)` take several times as long as this loop.
+    const locks: HeldLock[] = [];
+    let fencingToken = 0;
+    for (const part of parts) {
+      for (const lock of part.locks) locks.push(lock);
+      fencingToken = Math.max(fencingToken, part.fencingToken);
+    }
 
-    for (const lock of this.locks) lock.watch(this);
+    this.#parts = parts;
+    this.locks = locks;
+    this.keys = Object.freeze([...keys]);
+    this.fencingToken = fencingToken;
+    this.context = this.#last.context;
+    for (const lock of locks) lock.watch(this);
   }
 
   get #last(): HeldLock {
     return this.locks.at(-1) as HeldLock;
+  }
+
+  get waitedMs(): number {
+    return this.#last.waitedMs;
+  }
+
+  get acquiredAt(): number {
+    return this.#last.acquiredAt;
   }
 
   get target(): string | undefined {
@@ -110,7 +121,11 @@ class JoinedLock implements LockState, LockWatcher {
   }
 
   get signal(): AbortSignal {
-    return this.#signal.signal;
+    return this.#currentSignal().signal;
+  }
+
+  #currentSignal(): LockSignal {
+    return (this.#signal ??= new LockSignal(() => this.#check()));
   }
 
   /** Looks at the deadlines without waiting for their timers, and at the parts that are no longer watched. */
@@ -127,7 +142,7 @@ class JoinedLock implements LockState, LockWatcher {
 
     const { loss, isHeld } = lock;
     this.#loss ??= loss;
-    this.#signal.abort(lock.abortion.reason);
+    this.#currentSignal().abort(lock.abortion.reason);
     if (loss !== undefined && !isHeld && this.#state === 'held') this.#endOtherParts(lock, loss);
   }
 

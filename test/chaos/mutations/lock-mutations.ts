@@ -101,8 +101,8 @@ export const LOCK_MUTATIONS = mutations({
   'the fencing token of several keys may be smaller than the last one of a key': {
     invariant: 'fencing',
     file: 'engine/multi-key-acquirer.ts',
-    find: 'lastToken < minToken',
-    replace: 'lastToken < 0 * minToken',
+    find: 'lastToken < fencingToken',
+    replace: 'lastToken < 0 * fencingToken',
     options: ['--several', '0.5'],
   },
   'a caller gets a permit although other holders have all of them': {
