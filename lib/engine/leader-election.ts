@@ -61,7 +61,7 @@ export class LeaderElection {
     const stop = new CancellationToken();
     const candidate: Candidate = {
       key,
-      options: { ...options, signal: stop },
+      options: { ...options, signal: stop, isName: true },
       fn,
       stop,
       lastFailure: undefined,

@@ -1,5 +1,5 @@
 /** The failures that this package describes in its own words, and that have a specific remedy. */
-export type FailureKind = 'database' | 'replicas' | 'sentinel' | 'slots' | 'tls';
+export type FailureKind = 'collision' | 'database' | 'replicas' | 'sentinel' | 'slots' | 'tls';
 
 /** The kind is not a field, because apps see these errors as the `cause` of a `LockBackendError`. */
 const kinds = new WeakMap<Error, FailureKind>();

@@ -164,7 +164,7 @@ export function createLocks(
     maxWaiters,
     quantum,
     shutdownGrace,
-    otherSpellingsOf: (key) => templates.otherSpellingsOf(key),
+    otherSpellingsOf: (key, isName) => templates.otherSpellingsOf(key, isName),
     transactionFinder: transactions,
   });
 

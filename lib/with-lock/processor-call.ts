@@ -4,14 +4,16 @@
  *
  * - when its lock is refused, and the decorator's options did not ask for that: see call/call-policy.ts.
  * - when it arrives during a shutdown.
- * - when it fails after the shutdown has aborted its signal. Work may throw anything then, so the error is not read.
+ * - when its work fails because the shutdown has ended or refused a lock. Any other error is the job's own.
  */
 import { nativeClock } from '../engine/time/clock.js';
 import { LockClosedError } from '../errors/lock-closed.error.js';
+import { lockErrorOf } from '../errors/lock-error-of.js';
+import { LockLostError } from '../errors/lock-lost.error.js';
 import { queueJobOf, type QueueJob } from '../nest/messages/queue-job.js';
 import { logUnhandled } from '../nest/messages/unhandled-log.js';
 import { isObject } from '../nest/reflection/discovery.js';
-import { jobRefusals, type JobRefusal } from './call/call-policy.js';
+import { activeJobs, type ActiveJob } from './call/active-job.js';
 import { serviceOf } from './direct/direct-call.js';
 import type { DirectCall } from './method/locked-method.js';
 
@@ -28,7 +30,7 @@ let returning: { readonly arrival: number; readonly resume: () => void }[] = [];
 export function callProcessor(call: ProcessorCall, run: Run): unknown {
   const [job, done, ...rest] = call.args;
   // A processor that overrides another one may call it, and the outer call decides.
-  if (!isObject(job) || jobRefusals.has(job)) return run(call.args);
+  if (!isObject(job) || activeJobs.has(job)) return run(call.args);
 
   const queueJob = queueJobOf(call.self as object, job);
   const settle = (work: () => unknown): unknown => (queueJob ? runOrRequeue(call, queueJob, work) : work());
@@ -52,22 +54,27 @@ async function runOrRequeue(call: ProcessorCall, queueJob: QueueJob, work: () =>
   const { shutdown } = engine;
   arrivals += 1;
   const arrival = arrivals;
-  const refusal: JobRefusal = { error: shutdown.hasBegun ? new LockClosedError() : undefined };
+  const active: ActiveJob = { queueJob, refusal: shutdown.hasBegun ? new LockClosedError() : undefined };
 
-  jobRefusals.set(job, refusal);
+  activeJobs.set(job, active);
   try {
-    if (refusal.error !== undefined) throw refusal.error;
+    if (active.refusal instanceof LockClosedError) throw active.refusal;
     return await work();
   } catch (error) {
-    if (refusal.error === undefined && !shutdown.hasInterrupted) throw error;
+    if (active.refusal === undefined && !(shutdown.hasBegun && isDueToShutdown(error))) throw error;
 
     if (shutdown.hasBegun) await queueJob.stopFetching(modules);
-    else logUnhandled('jobRequeued', call.method.target, refusal.error);
+    else logUnhandled('jobRequeued', call.method.target, active.refusal);
     await turnToRequeue(arrival);
     throw await queueJob.requeue(error);
   } finally {
-    jobRefusals.delete(job);
+    activeJobs.delete(job);
   }
+}
+
+function isDueToShutdown(thrown: unknown): boolean {
+  const error = lockErrorOf(thrown);
+  return error instanceof LockClosedError || (error instanceof LockLostError && error.reason === 'shutdown');
 }
 
 /** Each job goes to the head of its queue, so the latest one has to go first. */

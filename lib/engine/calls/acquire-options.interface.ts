@@ -20,6 +20,8 @@ export interface AcquireOptions extends WaitOptions, HoldOptions {
   readonly isListener?: boolean | undefined;
   /** The keys for the values that a handler's pipes have produced. They are another spelling of the call's keys. */
   readonly convertedKeys?: readonly string[] | undefined;
+  /** True if the key is the name of a job or a leader, which has fewer spellings than a key with values. */
+  readonly isName?: boolean;
   /** True if none of the app's work runs under the lock. It then has no other spelling, and ignores transactions. */
   readonly isInternal?: boolean;
   /** Set for a listener that waits without a time limit: see listener-waits.ts. */

@@ -103,14 +103,16 @@ export class Calls {
   }
 
   /** Returns `undefined` if the keys have no other spelling. */
-  #spellingsOf(keys: Keys, { isInternal, convertedKeys }: AcquireOptions): readonly Keys[] | undefined {
+  #spellingsOf(keys: Keys, { isInternal, isName, convertedKeys }: AcquireOptions): readonly Keys[] | undefined {
     const { otherSpellingsOf } = this;
     if (isInternal === true) return undefined;
     if (convertedKeys !== undefined) {
       return [convertedKeys, keys].flatMap((each) => spellingGroupsOf(each, otherSpellingsOf));
     }
 
-    for (const key of keys) if (otherSpellingsOf(key).length > 0) return spellingGroupsOf(keys, otherSpellingsOf);
+    for (const key of keys) {
+      if (otherSpellingsOf(key, isName).length > 0) return spellingGroupsOf(keys, otherSpellingsOf, isName);
+    }
     return undefined;
   }
 
@@ -196,7 +198,10 @@ function isReentry(outer: readonly LockHandle[], keys: Keys, options: AcquireOpt
   if (held === undefined) return false;
 
   const wantsToShare = options.reentry === 'share';
-  if (wantsToShare && keys.every((key) => held.has(key))) return true;
+  // `held` may itself share only some keys of a wider lock.
+  const isCovered = (key: string): boolean =>
+    held.has(key) || held.locks.some(({ acquiredTogether }) => acquiredTogether.some((lock) => lock.key === key));
+  if (wantsToShare && keys.every(isCovered)) return true;
 
   const details = { holder: held.target, caller: options.target, cannotShare: wantsToShare };
   throw new LockReentryError(keys.find((key) => held.keys.includes(key)) ?? held.key, details);

@@ -136,7 +136,7 @@ export class LockAssembler {
       if (claims.length > 0) await waitForTurn(claims, limit);
       for (const claim of resumed) await this.#waitForMinHold(claim, limit);
       if (missing.length > 0) acquired = await acquireSpellings(missing, partOptions, limit, this.acquireKeys);
-      if (resumed.length > 0) await Promise.all(resumed.map((claim) => resume(claim, options)));
+      if (resumed.length > 0) await resume(resumed, options);
 
       const hasAll = [...borrowed, ...acquired].every(({ hasKeys }) => hasKeys);
       if (hasAll && !offers.some(({ lender }) => lender.isAbandoned)) return { borrowed, acquired };
@@ -185,10 +185,10 @@ async function waitForTurn(claims: readonly Claim[], limit: WaitLimit): Promise<
 }
 
 /** A lock that only a transaction keeps begins anew for the call that borrows it. */
-async function resume(claim: Claim, options: AcquireOptions): Promise<void> {
-  const { lock } = claim;
-
+async function resume(claims: readonly Claim[], options: AcquireOptions): Promise<void> {
   // The limits apply to the whole lock, so they must not end it for a call that runs beside this one.
-  if (claim.permits === EXCLUSIVE) await lock.setLimits(options);
-  claim.raiseToken(lock.latestToken + 1);
+  const alone = claims.filter(({ permits }) => permits === EXCLUSIVE).map(({ lock }) => lock);
+  await HeldLock.setLimits(alone, options);
+
+  for (const claim of claims) claim.raiseToken(claim.lock.latestToken + 1);
 }

@@ -1,16 +1,17 @@
 import type { Keys } from './acquire-options.interface.js';
 
 /** Returns the keys that a call locks before `key` itself, the canonical one first. Most keys have none. */
-export type OtherSpellings = (key: string) => readonly string[];
+export type OtherSpellings = (key: string, isName?: boolean) => readonly string[];
 
 /**
  * Groups all spellings of the keys in the order in which a call acquires them: the first spelling of each key, then the
  * second, and so on. A single key thus gives groups of one, which permits, readers and tickets need.
  */
-export function spellingGroupsOf(keys: readonly string[], otherSpellingsOf: OtherSpellings): Keys[] {
+export function spellingGroupsOf(keys: readonly string[], otherSpellingsOf: OtherSpellings, isName?: boolean): Keys[] {
   const groups: Set<string>[] = [];
   for (const key of keys) {
-    for (const [index, each] of [...otherSpellingsOf(key), key].entries()) (groups[index] ??= new Set()).add(each);
+    const spellings = [...otherSpellingsOf(key, isName), key];
+    for (const [index, each] of spellings.entries()) (groups[index] ??= new Set()).add(each);
   }
   return groups.map((group) => [...group].sort()).filter(isNotEmpty);
 }

@@ -30,10 +30,10 @@ export async function extendLeases({ store, clock }: EngineContext, extensions: 
 
   // 2. Set the new `ttl`, which shortens any longer lease. If that fails or takes too long, later renewals retry it.
   //    During step 1, a lease may have passed to another caller, or a later `extend()` may have chosen another `ttl`.
-  const stillHasLeases = extensions.every(({ holder, lease }) => lease.hasHolder(holder));
   const adopted = extensions.map((extension) => {
-    const shorten = latestExtensions.get(extension.holder) === extension ? 'now' : 'with the next renewal';
-    return extension.lease.setTtl(stillHasLeases ? extension.ttl : undefined, shorten);
+    const { holder, lease, ttl } = extension;
+    const shorten = latestExtensions.get(holder) === extension ? 'now' : 'with the next renewal';
+    return lease.setTtl(lease.hasHolder(holder) ? ttl : undefined, shorten);
   });
   await withTimeout(clock, Math.max(0, deadline - clock.now()), Promise.all(adopted)).catch(() => undefined);
 }

@@ -157,12 +157,14 @@ class JoinedLock implements LockState, LockWatcher {
     for (const claim of this.claims) claim.abandon();
 
     for (const part of others) {
-      // A key that its lender still uses cannot be left to expire.
-      const owned = part.claims.filter(({ lender, lock }) => lender === undefined || !lock.isShared);
-      for (const { lock } of owned) lock.loseWith(loss);
+      // A key that its lender has acquired separately, and still uses, goes back to that lender.
+      const ending = part.claims.filter(
+        ({ lender, lock }) => lender === undefined || !lock.isShared || lock.acquiredTogether === lost.acquiredTogether,
+      );
+      for (const { lock } of ending) lock.loseWith(loss);
 
       if (freesAll) part.cancelMinHold();
-      if (freesAll || owned.length === 0) void part.releaseAfterCall();
+      if (freesAll || ending.length === 0) void part.releaseAfterCall();
     }
     this.#unwatchLent();
   }

@@ -1,3 +1,4 @@
+import { kindOf, withKind } from '../../errors/failure-kind.js';
 import { noteFullReason } from '../../errors/full-message.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import { quoted } from '../../errors/print-value.js';
@@ -77,7 +78,7 @@ export function isDueToStall(error: unknown): boolean {
 export function backendError(summary: string, failure: StoreFailure, key?: string): LockBackendError {
   const error = new LockBackendError(`${summary}: ${failure.publicMessage}.`, { key, cause: failure.cause ?? failure });
   noteFullReason(error, failure.publicMessage, quoted(failure));
-  return error;
+  return withKind(kindOf(failure), error);
 }
 
 /** A grace period has kept the command from being sent. Redis works, so that is not an outage. */

@@ -14,6 +14,8 @@ const REPLY_TIMEOUT_MS = 1_000;
 export interface QueueJob {
   /** Keeps this process from fetching more jobs of the queue, if the library allows it. Active jobs go on. */
   stopFetching(modules: ModulesContainer | undefined): Promise<void>;
+  /** Rejects if the job has stalled, so that the queue delivers it again. */
+  confirm(): Promise<void>;
   /** Puts the job at the head of its queue. Resolves with the error that the processor has to throw for that. */
   requeue(cause: unknown): Promise<unknown>;
 }
@@ -21,7 +23,11 @@ export interface QueueJob {
 interface BullMqJob {
   /** Only set on a job that a worker has fetched. */
   readonly token: string;
+  /** The worker, in a protected field. */
+  readonly queue: { readonly opts: { readonly lockDuration: number } };
   moveToWait(token: string): Promise<unknown>;
+  /** Resolves with 0 if the job's lock has expired, or has another token. */
+  extendLock(token: string, duration: number): Promise<number>;
 }
 
 interface WithClient {
@@ -65,6 +71,10 @@ function bullMqJob(processor: object, job: BullMqJob): QueueJob {
       const hosts = instances.filter((each) => isObject(each) && each.constructor === processor.constructor);
       await Promise.all(hosts.map((host) => limited(() => stop((host as { worker: BullMqWorker }).worker))));
     },
+    async confirm() {
+      const isActive = (await job.extendLock(job.token, job.queue.opts.lockDuration)) !== 0;
+      if (!isActive) throw new Error('The job has stalled while it waited for its lock.');
+    },
     // BullMQ leaves a job alone after an error of this name. If the job was not moved, the stalled check finds the job.
     async requeue(cause) {
       if (!wouldBlockClose) await limited(() => job.moveToWait(job.token));
@@ -77,6 +87,8 @@ function bullJob(job: BullJob): QueueJob {
   return {
     // Bull's `pause()` and `close()` both reconnect, and end the process if they overlap. So Bull keeps fetching.
     stopFetching: async () => undefined,
+    // All deliveries to one worker have the same token, so Bull cannot tell them apart.
+    confirm: async () => undefined,
     // Bull only knows retries. It decides on them from this object, and does not store its options again.
     async requeue(cause) {
       job.attemptsMade -= 1;

@@ -1,4 +1,5 @@
-import { StoreFailure } from '../../engine/store/lock-store.interface.js';
+import { StoreFailure, type StoreFailureInit } from '../../engine/store/lock-store.interface.js';
+import { withKind } from '../../errors/failure-kind.js';
 
 /** The server works and has replied, but it does not allow the command, or cannot store its result safely. */
 export class Refusal extends StoreFailure {}
@@ -7,4 +8,9 @@ export class Refusal extends StoreFailure {}
 export class ForbiddenKey extends Refusal {}
 
 /** The lock's key already holds data of another Redis type. Other locks are not affected. */
-export class KeyCollision extends StoreFailure {}
+export class KeyCollision extends StoreFailure {
+  constructor(message: string, init: StoreFailureInit) {
+    super(message, init);
+    withKind('collision', this);
+  }
+}

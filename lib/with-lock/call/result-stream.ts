@@ -64,6 +64,15 @@ export function failStream(stream: ResultStream, error: Error): void {
   if (isNodeStream(stream)) {
     stream.on('error', () => undefined);
     stream.destroy?.(error);
+    // `pipe()` does not look at its source's state, so a later destination would wait for ever.
+    const value = (destination: NodeStream): NodeStream => {
+      process.nextTick(() => {
+        stream.emit('error', error);
+        destination.destroy?.();
+      });
+      return destination;
+    };
+    Reflect.defineProperty(stream, 'pipe', { value, writable: true, configurable: true });
   } else if (stream instanceof ReadableStream && !stream.locked) {
     // A later reader would take a cancelled stream for an empty one. It cannot get past a reader that is never released.
     ignoreFailure(stream.getReader().cancel(error));

@@ -44,7 +44,7 @@ class StreamWatch {
   /** Where the stream's pipes led when it last had any. `pipe()` forgets a destination that closes. */
   #destinations: readonly NodeStream[] = [];
   #unreadMs = 0;
-  #noticesReads = false;
+  #noticesCalls = false;
   #timer: Timer;
 
   constructor(
@@ -92,7 +92,7 @@ class StreamWatch {
     // Counting checks, and not time, leaves out a stall of the event loop, during which nobody could read.
     this.#unreadMs += CHECK_INTERVAL_MS;
     if (this.#unreadMs >= MAX_UNREAD_MS) this.#giveUp(stream);
-    else if (isNodeStream(stream) && !this.#noticesReads) this.#noticeReads(stream);
+    else if (isNodeStream(stream) && !this.#noticesCalls) this.#noticeCalls(stream);
   }
 
   #noteDestinations(): void {
@@ -108,17 +108,26 @@ class StreamWatch {
     return hasLostDestinations && !hasNewReader;
   }
 
-  /** Code that calls `read()` in a loop need not have a listener. Its calls are the only sign of it. */
-  #noticeReads(stream: NodeStream): void {
-    this.#noticesReads = true;
+  /**
+   * Some uses of a stream need no listener, so their calls are the only sign: a loop over `read()`, and writes to a
+   * `Transform` that has no output.
+   */
+  #noticeCalls(stream: NodeStream): void {
+    this.#noticesCalls = true;
+    this.#notice(stream, 'read', (chunk) => chunk !== null);
+    this.#notice(stream, 'write', () => stream.readableLength === 0);
+  }
 
-    const read = (stream as Duplex).read.bind(stream);
-    const value = (size?: number): unknown => {
-      const chunk: unknown = read(size);
-      if (chunk !== null) this.#unreadMs = 0;
-      return chunk;
+  #notice(stream: NodeStream, name: 'read' | 'write', isUse: (result: unknown) => boolean): void {
+    const method: unknown = Reflect.get(stream, name);
+    if (typeof method !== 'function') return;
+
+    const value = (...args: unknown[]): unknown => {
+      const result: unknown = Reflect.apply(method, stream, args);
+      if (isUse(result)) this.#unreadMs = 0;
+      return result;
     };
-    Reflect.defineProperty(stream, 'read', { value, writable: true, configurable: true });
+    Reflect.defineProperty(stream, name, { value, writable: true, configurable: true });
   }
 
   #giveUp(stream: ResultStream): void {
@@ -147,11 +156,14 @@ function notReadError(target: string): RedisLockOptionsError {
 
 /**
  * A stream with `emitClose: false` has no event for `destroy()`, and older streams do not have `closed`. A `Transform`
- * that ends its output before its input never closes.
+ * never closes if it ends its output before its input, or if it has no output and so no reader.
  */
 function hasEndedSilently(stream: ResultStream): boolean {
   if (!isNodeStream(stream)) return false;
-  return isDestroyed(stream) ? stream.closed !== false : passesOn(stream) && stream.readableEnded === true;
+  if (isDestroyed(stream)) return stream.closed !== false;
+
+  const isDrained = stream.writableFinished === true && stream.readableLength === 0 && !mayBeInUse(stream);
+  return passesOn(stream) && (stream.readableEnded === true || isDrained);
 }
 
 /** False only if the stream is known to have no reader. A writer cannot be seen, so a writable stream is in use. */

@@ -8,12 +8,12 @@ const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/giu;
  */
 const LONG_HEX = /(?<![\da-zA-Z])(?:0[xX])?[\da-fA-F]{16,}(?![\da-zA-Z])/gu;
 
-/** Any character but those that may surround an address. It includes "@", so that one match covers `a@x.com/b@x.com`. */
-const IN_ADDRESS = String.raw`[^\s"(),:;<>]`;
+/** Any character but those that may surround an address. It includes "@", so that one match covers `a@x.com|b@x.com`. */
+const IN_ADDRESS = String.raw`[^\s"(),/:;<>]`;
 const DOMAIN = String.raw`(?:[\p{L}\p{M}\p{N}_-]+\.)+(?:[xX][nN]--)?\p{L}[\p{L}\p{M}\p{N}]*`;
 
-/** An address does not begin with "/". That is a path or a URL, as in `https://example.com/Logo@2x.png`. */
-const EMAIL = new RegExp(String.raw`(?:"[^"]*"|(?<!${IN_ADDRESS})(?!\/)${IN_ADDRESS}+)@${DOMAIN}`, 'gu');
+/** An address does not follow a "/". That is a path or a URL, as in `assets/Logo@2x.png`. */
+const EMAIL = new RegExp(String.raw`(?:"[^"]*"|(?<!${IN_ADDRESS}|/)${IN_ADDRESS}+)@${DOMAIN}`, 'gu');
 
 /** Gives the spelling of an unescaped value that its other spellings lock too. */
 export type SpellId = (text: string) => string;

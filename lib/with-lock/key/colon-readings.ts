@@ -33,10 +33,10 @@ export function readingsOf(key: string, templates: readonly Literals[]): string[
 export function mayHaveReadings(templates: readonly Literals[]): RegExp {
   const patternOf = (literals: Literals, value: string): string =>
     literals.map((text) => RegExp.escape(text)).join(value);
-  const whole = templates.filter((literals) => !splitsSegments(literals));
+  const whole = templates.filter((literals) => hasWord(literals) && !splitsSegments(literals));
   const own = whole.map((literals) => patternOf(literals, '[^:]+'));
   const ends = whole
-    .filter((literals) => literals.length > 1 && lettersIn(literals) > 0)
+    .filter((literals) => literals.length > 1)
     .map((literals) => patternOf([literals[0] ?? '', literals.at(-1) ?? ''], '.+'));
   return new RegExp(`^(?!(?:${own.join('|')})$)(?:${ends.join('|')})$`, 'u');
 }
@@ -46,13 +46,13 @@ function templatesWithColonsInValues(key: string, templates: readonly Literals[]
   const colons = colonsIn(key);
   const fitting: Literals[] = [];
   for (const literals of templates) {
-    if (!fits(literals, key)) continue;
+    if (!hasWord(literals) || !fits(literals, key)) continue;
     if (literals.reduce((sum, text) => sum + colonsIn(text), 0) === colons) return [];
     fitting.push(literals);
   }
 
-  // `order:a:b:items` means `order:{0}:items`, and not `order:{0}`. A template without a word would fit any key.
-  const most = Math.max(1, ...fitting.map(lettersIn));
+  // `order:a:b:items` means `order:{0}:items`, and not `order:{0}`.
+  const most = Math.max(...fitting.map(lettersIn));
   return fitting.filter((literals) => lettersIn(literals) === most);
 }
 
@@ -91,6 +91,11 @@ function colonsIn(text: string): number {
   let count = 0;
   for (let index = text.indexOf(':'); index >= 0; index = text.indexOf(':', index + 1)) count += 1;
   return count;
+}
+
+/** A template without a word, such as `{0}:{1}`, would fit the keys of any other. */
+function hasWord(literals: Literals): boolean {
+  return lettersIn(literals) > 0;
 }
 
 function lettersIn(literals: Literals): number {

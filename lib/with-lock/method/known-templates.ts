@@ -63,8 +63,9 @@ export class KnownTemplates {
   }
 
   /** The keys that a call locks before `key` itself. The first one is the canonical spelling. */
-  otherSpellingsOf(key: string): readonly string[] {
+  otherSpellingsOf(key: string, isName = false): readonly string[] {
     this.#update();
+    if (isName) return this.#isPlain(key) ? NONE : otherSpellingsOf(key, this.#candidatesFor(key), true);
     if (key === this.#lastKey) return this.#lastSpellings;
 
     this.#lastSpellings = this.#isPlain(key) ? NONE : otherSpellingsOf(key, this.#candidatesFor(key));

@@ -81,3 +81,17 @@ describe('if only the server of the written spelling fails', () => {
     expect(await store.inner.inspect('a')).toBeNull();
   });
 });
+
+it('a caller with two keys does not get a new backendWait when it returns to its queue', async () => {
+  const { clock, store, acquire } = testEngine();
+  const holder = await acquire('a');
+  const lock = watch(acquire(['a', 'b'], { wait: Infinity, backendWait: 3 * store.commandTimeout }));
+  await clock.advance(10);
+  for (const method of METHODS) store.intercept(method, ({ key }, run) => (key === 'b' ? silence() : run()));
+  await holder.release();
+
+  // Each of the two rounds waits for the reservation and the attempt. The last attempt follows.
+  await clock.advance(5 * store.commandTimeout + 100);
+  await clock.settle();
+  expect(lock.error).toMatchObject({ code: 'LOCK_BACKEND', key: 'b' });
+});

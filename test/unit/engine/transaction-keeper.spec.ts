@@ -5,7 +5,8 @@ import type { LockHandle } from '../../../lib/engine/lock/lock-handle.js';
 import { runHolding } from '../../../lib/engine/scope/async-scope.js';
 import { READERS } from '../../../lib/engine/store/permits.js';
 import { LockNotAcquiredError, LockReentryError, RedisLockOptionsError } from '../../../lib/index.js';
-import { twoProcesses, lowerCaseOf, type TestEngine } from '../../support/test-engine.js';
+import { broken } from '../../support/tapped-store.js';
+import { lowerCaseOf, twoProcesses, type TestEngine } from '../../support/test-engine.js';
 import { watch } from '../../support/watch.js';
 import { FakeFinder, FakeTransaction } from './fake-transactions.js';
 
@@ -471,4 +472,25 @@ describe('an inner call that outlasts the transaction from which it has borrowed
 it("a refusal names the keys that the caller's transaction keeps", async () => {
   await Promise.all([write('first-key'), other.acquire('b')]);
   await expect(write('b', { wait: 0 })).rejects.toThrow('"first-key"');
+});
+
+describe('a later call on several keys that its transaction keeps', () => {
+  it('ends all of them when one is lost, even if it hangs', async () => {
+    await write(['a', 'b']);
+    await one.acquire(['a', 'b'], { transactions: [tx] });
+
+    await one.engine.forceRelease('a');
+    await one.clock.advance(100_000);
+    expect(await heldKeys()).toEqual([]);
+  });
+
+  it('leaves all of them kept if it cannot begin', async () => {
+    await write(['a', 'b']);
+    one.store.intercept('renew', ({ key }, run) => (key === 'b' ? Promise.reject(broken()) : run()));
+    await expect(write(['a', 'b'], { renew: false })).rejects.toMatchObject({ code: 'LOCK_BACKEND' });
+
+    one.store.intercept('renew');
+    await one.clock.advance(100_000);
+    expect(await heldKeys()).toEqual(['a', 'b']);
+  });
 });

@@ -2,6 +2,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Body, Controller, Injectable, Module, Param, Post, Query, type PipeTransform } from '@nestjs/common';
 import { LazyModuleLoader } from '@nestjs/core';
+import { CronJob } from 'cron';
 import {
   CurrentLock,
   lockKey,
@@ -11,6 +12,7 @@ import {
   type LockKey,
   type WithLockOptions,
 } from 'nestjs-redis-lock';
+import { deferred } from '../../../support/deferred.js';
 import { eventually } from '../../../support/eventually.js';
 import { PLATFORMS, startHttpApp } from '../../../support/http-app.js';
 import { startContext } from '../../../support/nest-context.js';
@@ -245,6 +247,20 @@ describe('a plain string with a colon in a value', () => {
       'cart:7%3Aitems',
       'cart:7:items',
     ]);
+  });
+
+  it("is not blocked by a client's value if it names a job or a leader", async () => {
+    const { one, other } = await startReplicas();
+    for (const id of ['acme:daily', 'feed:leader']) await other.acquire(lockKey`report:${id}`);
+    const [job, leader] = [deferred(), deferred()];
+
+    one.addJob('report:acme:daily', new CronJob('* * * * * *', () => undefined), {}, () => job.resolve());
+    const stop = new AbortController();
+    const leading = one.lead('report:feed:leader', { signal: stop.signal }, () => leader.resolve());
+
+    await expect(Promise.all([job.promise, leader.promise])).resolves.toHaveLength(2);
+    stop.abort();
+    await leading;
   });
 
   it('still excludes a process that neither reads colons nor changes the letter case', async () => {

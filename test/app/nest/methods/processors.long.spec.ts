@@ -35,6 +35,7 @@ interface Setup {
   readonly scope?: Scope;
   readonly lock?: RedisLockModuleOptions;
   readonly queueUrl?: string;
+  readonly worker?: { readonly stalledInterval: number };
   readonly work?: (locks: RedisLockService) => unknown;
 }
 
@@ -49,7 +50,7 @@ async function start({ decorators = [WithLock('customer')], shape = (base) => ba
   }
   applyDecorators(Payments.prototype, 'process', [...decorators] as any[]);
   const type = shape(Payments);
-  Processor({ name: 'payments', scope: scope ?? Scope.DEFAULT }, { concurrency: 3 })(type);
+  Processor({ name: 'payments', scope: scope ?? Scope.DEFAULT }, { concurrency: 3, ...setup.worker })(type);
 
   const options = { connection: { url: setup.queueUrl ?? url }, prefix: uniqueKey('bull') };
   const queue = new Queue<number>('payments', options).on('error', () => undefined);
@@ -229,17 +230,62 @@ it('a job that is fetched during a shutdown goes back, and the worker fetches no
   expect([begun, await queued(), await queue.getCompletedCount()]).toEqual([[1], [2], 1]);
 });
 
-it('a job that gives up at the end of shutdownGrace goes back, whatever it throws', async () => {
-  const work = async (locks: RedisLockService): Promise<void> => {
-    await once(locks.current()!.signal, 'abort');
-    throw new Error('canceled');
-  };
-  const { app, add, queued, begun } = await start({ work, lock: { shutdownGrace: 0 } });
-  closeWorkersLast(app);
-  await add(1);
-  await eventually(() => begun.length === 1);
+describe('a job that outlasts shutdownGrace', () => {
+  async function closeWhileRunning(errorFor: (signal: AbortSignal) => unknown) {
+    const work = async (locks: RedisLockService): Promise<void> => {
+      const { signal } = locks.current()!;
+      await once(signal, 'abort');
+      throw errorFor(signal);
+    };
+    const { app, queue, add, queued, begun } = await start({ work, lock: { shutdownGrace: 0 } });
+    closeWorkersLast(app);
+    await add(1);
+    await eventually(() => begun.length === 1);
 
+    await app.close();
+    return { queued: await queued(), failed: await queue.getFailedCount() };
+  }
+
+  it.each<[string, (signal: AbortSignal) => unknown]>([
+    ['reason', ({ reason }) => reason],
+    ['reason as a cause', ({ reason }) => new Error('canceled', { cause: reason })],
+  ])("goes back if it throws its signal's %s", async (_, errorFor) => {
+    expect(await closeWhileRunning(errorFor)).toEqual({ queued: [1], failed: 0 });
+  });
+
+  it('is not repeated if it throws an error of its own', async () => {
+    expect(await closeWhileRunning(() => new Error('declined'))).toEqual({ queued: [], failed: 1 });
+  });
+});
+
+it('a job that has stalled while it waited only runs in its next delivery', async () => {
+  const redis = await startRedis();
+  const { app, type, locks, other, queue, add, completed, begun } = await start({
+    queueUrl: redis.url,
+    worker: { stalledInterval: 500 },
+  });
+  app.get(type).worker.on('error', () => undefined);
+  const held = await other.acquire('customer');
+  const [job] = await add(1);
+  await untilWaiting(locks, 'customer');
+
+  // An outage that outlasts `lockDuration` has this effect.
+  await redis.command('DEL', `${queue.toKey(job?.id ?? '')}:lock`);
+  await untilWaiting(locks, 'customer', 2);
+  await held.release();
+
+  await completed(1);
   await app.close();
+  expect(begun).toEqual([1]);
+});
 
-  expect([begun, await queued()]).toEqual([[1], [1]]);
+it('a job whose key holds other data fails, and does not block the queue', async () => {
+  const redis = await startRedis();
+  const decorators = [WithLock('customer:{0.data}')];
+  const { queue, add, completed } = await start({ decorators, lock: { connection: redis.url, keyPrefix: '' } });
+  await redis.command('HSET', 'customer:1', 'name', 'x');
+  await add(1, 1, 1, 2);
+
+  await completed(1);
+  await eventually(async () => (await queue.getFailedCount()) === 3);
 });

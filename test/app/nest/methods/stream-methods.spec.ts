@@ -226,6 +226,42 @@ describe('a stream that stays open', () => {
     expect(log.at('warn')).toEqual([expect.stringContaining('Exports.open')]);
   });
 
+  it('ends a pipe that begins after it has failed', async () => {
+    const stream = await service.open(rows);
+    await isTakenAfter(MINUTE);
+
+    const [[error]] = await Promise.all([once(stream, 'error'), once(stream.pipe(stalled()), 'close')]);
+    expect(error).toBeInstanceOf(RedisLockOptionsError);
+  });
+
+  it('may take its time to close if it is a Writable', async () => {
+    const closing = deferred();
+    const destroy = (_: unknown, done: () => void): void => void closing.promise.then(done);
+    (await service.open(() => new Writable({ destroy }))).destroy();
+    expect(await isTakenAfter(1_000)).toBe(true);
+
+    closing.resolve();
+    expect(await isTakenAfter(0)).toBe(false);
+  });
+
+  it('needs no reader if it is a Transform without output, and is over with its input', async () => {
+    const sink = await service.open(() => new Transform({ transform: (_chunk, _encoding, done) => done() }));
+    for (let turn = 0; turn < 5; turn += 1) {
+      sink.write('row');
+      expect(await isTakenAfter(20_000)).toBe(true);
+    }
+
+    sink.end();
+    expect([await isTakenAfter(1_000), log.at('warn')]).toEqual([false, []]);
+  });
+
+  it('is not kept alive by writes that nobody reads', async () => {
+    const stream = await service.open(() => new PassThrough());
+    const timer = setInterval(() => stream.write('row'), 1_000);
+    expect(await isTakenAfter(MINUTE)).toBe(false);
+    clearInterval(timer);
+  });
+
   it('has no reader if it is piped to a Transform that has none', async () => {
     const stream = await service.open(endless);
     stream.pipe(new PassThrough());

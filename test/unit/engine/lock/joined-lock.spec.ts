@@ -48,6 +48,15 @@ describe.each([
     expect([outer.isHeld, inner.isHeld]).toEqual([true, true]);
   });
 
+  it('is extended by an inner call although the outer call returns meanwhile', async () => {
+    const outer = await world.acquire(keys, { ttl: 1_000, renew: false });
+    const inner = await runHolding(outer, () => world.acquire('a', { reentry: 'share' }));
+    await Promise.all([inner.extend(5_000), outer.release()]);
+    await world.clock.advance(4_000);
+
+    expect(inner.isHeld).toBe(true);
+  });
+
   it('is held and released once, with the keys array of its handle, when its last key is released', async () => {
     const outer = await world.acquire(keys);
     const inner = await runHolding(outer, () => world.acquire('a', { reentry: 'share' }));
@@ -93,6 +102,14 @@ describe.each([
 
     expect([lock.state, events]).toEqual(['rejected', []]);
   });
+});
+
+it('lends all its keys to a call within one that shares only some', async () => {
+  const share = (keys: readonly [string, ...string[]]) => world.acquire(keys, { reentry: 'share' });
+  const { engine } = world;
+  const innermost = () => engine.hold(share(['a', 'b']), ({ isHeld }) => isHeld);
+
+  expect(await engine.hold(world.acquire(['a', 'b']), () => engine.hold(share(['a']), innermost))).toBe(true);
 });
 
 it('leaves the other keys to expire if an operator releases one, because their holder may still write', async () => {

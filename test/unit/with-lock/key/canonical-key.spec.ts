@@ -32,7 +32,7 @@ describe('the canonical spelling', () => {
       'Änne@bücher.example',
       'иван@пример.РФ',
       'ann@XN--E1AFMKFD.XN--P1AI',
-      'A%b#{C}/D@example.com',
+      'A%b#{C}D@example.com',
       '"Ann Lee"@example.com',
       'mailto:Ann@example.com',
       '6B2739F428237E5837DDF2FF',

@@ -64,6 +64,15 @@ describe('an ID with colons', () => {
     expect(replica(...templates)(key)).toEqual([key]);
   });
 
+  it('has one lock beside a template without a word', () => {
+    expect(replica('customer:{0}', '{0}:{1}:{2}')('customer:acme:42')).toContain('customer:acme%3A42');
+  });
+
+  it('waits in the queue of its canonical spelling', () => {
+    const keysOf = replica('order:{0}');
+    expect(keysOf('order:07:items')[0]).toBe(keysOf('order:7:items')[0]);
+  });
+
   it('only follows the most specific template', () => {
     expect(replica('order:{0}', 'order:{0}:items')('order:a:b:items')).toEqual([
       'order:a%3Ab:items',
@@ -74,6 +83,14 @@ describe('an ID with colons', () => {
   it('costs few locks, however many colons a client sends', () => {
     expect(replica('k:{0}:{1}:{2}:{3}')(`k${':a'.repeat(250)}`)).toHaveLength(5);
   });
+});
+
+it.each([
+  ['file:{0}', ['Assets/Logo@2x.png']],
+  ['file:{0}/{1}', ['Docs', 'ann@x.com']],
+])('a path in %s is not an e-mail address', (template, values) => {
+  const key = fill(template, ...values);
+  expect(replica('file:{0}', template)(key)).toEqual([key]);
 });
 
 describe('any key', () => {

@@ -1,0 +1,40 @@
+// What a processor's locks share with the wrapper around that processor, which is in ../processor-call.ts.
+import type { LockHandle } from '../../engine/lock/lock-handle.js';
+import { unlessAborted } from '../../engine/util/abort-listeners.js';
+import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
+import type { QueueJob } from '../../nest/messages/queue-job.js';
+import type { LockedMethod } from '../method/locked-method.js';
+import { isProcessorLock } from './listener-options.js';
+
+/** A job that has waited less than this cannot have stalled, even with a very short `lockDuration`. */
+const CONFIRM_AFTER_MS = 250;
+
+export interface ActiveJob {
+  readonly queueJob: QueueJob;
+  /** Set once a lock has been refused for a reason that sends the job back. Other decorators may replace an error. */
+  refusal: unknown;
+}
+
+/** Has an entry for each job that is being processed. */
+export const activeJobs = new WeakMap<object, ActiveJob>();
+
+export function activeJobOf(method: LockedMethod, { args }: LockKeyContext): ActiveJob | undefined {
+  return isProcessorLock(method) ? activeJobs.get(args[0] as object) : undefined;
+}
+
+/**
+ * A queue delivers a job again if its worker was cut off for long. A job that has waited through that outage would then
+ * run twice, so it first asks its queue. If the job has stalled, this releases the lock and rejects.
+ */
+export async function confirmAfterWait(job: ActiveJob, lock: LockHandle): Promise<void> {
+  if (lock.waitedMs < CONFIRM_AFTER_MS) return;
+
+  try {
+    await unlessAborted(lock.signal, job.queueJob.confirm());
+  } catch (error) {
+    job.refusal = error;
+    lock.cancelMinHold();
+    await lock.releaseAfterCall();
+    throw error;
+  }
+}
