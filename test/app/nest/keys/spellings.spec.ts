@@ -251,14 +251,15 @@ describe('a plain string with a colon in a value', () => {
 
   it("is not blocked by a client's value if it names a job or a leader", async () => {
     const { one, other } = await startReplicas();
-    for (const id of ['acme:daily', 'feed:leader']) await other.acquire(lockKey`report:${id}`);
+    const clients = await other.acquire(['acme:daily', 'feed:leader'].map((id) => lockKey`report:${id}`));
     const [job, leader] = [deferred(), deferred()];
 
     one.addJob('report:acme:daily', new CronJob('* * * * * *', () => undefined), {}, () => job.resolve());
     const stop = new AbortController();
     const leading = one.lead('report:feed:leader', { signal: stop.signal }, () => leader.resolve());
 
-    await expect(Promise.all([job.promise, leader.promise])).resolves.toHaveLength(2);
+    await Promise.all([job.promise, leader.promise]);
+    expect(clients.isHeld).toBe(true);
     stop.abort();
     await leading;
   });
