@@ -84,10 +84,11 @@ export class Calls {
 
     // 2. Refuse a call that would wait for itself, or whose options cannot work.
     const outer = options.reentry === 'wait' ? NO_LOCKS : locksInScope(this.#context.engineId, keys);
-    if (outer.length === 0 || !isReentry(outer, keys, options)) checkOptions(keys, options, this.#context.store);
+    const shared = outer.length === 0 ? undefined : lockToShare(outer, keys, options);
+    if (shared === undefined) checkOptions(keys, options, this.#context.store);
 
     // 3. Decide whether the keys from the store are enough.
-    const spellings = this.#spellingsOf(keys, options);
+    const spellings = this.#spellingsOf(keys, options, shared);
     const isPlain =
       spellings === undefined && transactions.all.length === 0 && !outer.some((lock) => hasAny(lock, keys));
     const parts = isPlain ? undefined : { spellings: spellings ?? [keys], transactions, holder, outer };
@@ -103,17 +104,20 @@ export class Calls {
   }
 
   /** Returns `undefined` if the keys have no other spelling. */
-  #spellingsOf(keys: Keys, { isInternal, isName, convertedKeys }: AcquireOptions): readonly Keys[] | undefined {
-    const { otherSpellingsOf } = this;
+  #spellingsOf(keys: Keys, options: AcquireOptions, shared: LockHandle | undefined): readonly Keys[] | undefined {
+    const { isInternal, isName, convertedKeys } = options;
     if (isInternal === true) return undefined;
-    if (convertedKeys !== undefined) {
-      return [convertedKeys, keys].flatMap((each) => spellingGroupsOf(each, otherSpellingsOf));
-    }
 
-    for (const key of keys) {
-      if (otherSpellingsOf(key, isName).length > 0) return spellingGroupsOf(keys, otherSpellingsOf, isName);
-    }
-    return undefined;
+    const hasOthers = convertedKeys !== undefined || keys.some((key) => this.otherSpellingsOf(key, isName).length > 0);
+    if (!hasOthers) return undefined;
+
+    // A call that shares a lock must not wait for a spelling that this lock lacks. Its holder may be waiting for the lock.
+    const otherSpellingsOf = (key: string): readonly string[] =>
+      this.otherSpellingsOf(key, isName).filter((each) => shared === undefined || covers(shared, each));
+    return [
+      ...spellingGroupsOf(convertedKeys ?? [], this.otherSpellingsOf),
+      ...spellingGroupsOf(keys, otherSpellingsOf),
+    ];
   }
 
   #transactionsOf({ transactions: passed, transaction: handle }: TransactionOptions): CallTransactions {
@@ -188,23 +192,25 @@ function checkOptions(keys: Keys, options: AcquireOptions, store: EngineContext[
 }
 
 /**
- * True if the caller holds a lock that was acquired with one of these very keys. Another spelling is not a reentry,
+ * Returns the caller's lock that was acquired with one of these very keys. Another spelling is not a reentry,
  * because the app may well mean another thing by it.
  *
  * @throws {LockReentryError} unless the caller shares that lock, because it would wait for itself.
  */
-function isReentry(outer: readonly LockHandle[], keys: Keys, options: AcquireOptions): boolean {
+function lockToShare(outer: readonly LockHandle[], keys: Keys, options: AcquireOptions): LockHandle | undefined {
   const held = outer.find((lock) => keys.some((key) => lock.keys.includes(key)));
-  if (held === undefined) return false;
+  if (held === undefined) return undefined;
 
   const wantsToShare = options.reentry === 'share';
-  // `held` may itself share only some keys of a wider lock.
-  const isCovered = (key: string): boolean =>
-    held.has(key) || held.locks.some(({ acquiredTogether }) => acquiredTogether.some((lock) => lock.key === key));
-  if (wantsToShare && keys.every(isCovered)) return true;
+  if (wantsToShare && keys.every((key) => covers(held, key))) return held;
 
   const details = { holder: held.target, caller: options.target, cannotShare: wantsToShare };
   throw new LockReentryError(keys.find((key) => held.keys.includes(key)) ?? held.key, details);
+}
+
+/** `lock` may itself share only some keys of a wider lock, whose other keys count too. */
+function covers(lock: LockHandle, key: string): boolean {
+  return lock.has(key) || lock.locks.some(({ acquiredTogether }) => acquiredTogether.some((each) => each.key === key));
 }
 
 function hasAny(lock: LockHandle, keys: Keys): boolean {

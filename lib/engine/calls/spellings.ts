@@ -7,10 +7,10 @@ export type OtherSpellings = (key: string, isName?: boolean) => readonly string[
  * Groups all spellings of the keys in the order in which a call acquires them: the first spelling of each key, then the
  * second, and so on. A single key thus gives groups of one, which permits, readers and tickets need.
  */
-export function spellingGroupsOf(keys: readonly string[], otherSpellingsOf: OtherSpellings, isName?: boolean): Keys[] {
+export function spellingGroupsOf(keys: readonly string[], otherSpellingsOf: OtherSpellings): Keys[] {
   const groups: Set<string>[] = [];
   for (const key of keys) {
-    const spellings = [...otherSpellingsOf(key, isName), key];
+    const spellings = [...otherSpellingsOf(key), key];
     for (const [index, each] of spellings.entries()) (groups[index] ??= new Set()).add(each);
   }
   return groups.map((group) => [...group].sort()).filter(isNotEmpty);

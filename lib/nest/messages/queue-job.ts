@@ -11,9 +11,13 @@ import { isObject, providersOf } from '../reflection/discovery.js';
 /** While the queue's Redis is down, its client holds a command for ever. */
 const REPLY_TIMEOUT_MS = 1_000;
 
+const DEFAULT_LOCK_DURATION_MS = 30_000;
+
 export interface QueueJob {
   /** Keeps this process from fetching more jobs of the queue, if the library allows it. Active jobs go on. */
   stopFetching(modules: ModulesContainer | undefined): Promise<void>;
+  /** True if the job has been in this process for so long that its own lock in the queue may have expired. */
+  mayHaveStalled(): boolean;
   /** Rejects if the job has stalled, so that the queue delivers it again. */
   confirm(): Promise<void>;
   /** Puts the job at the head of its queue. Resolves with the error that the processor has to throw for that. */
@@ -24,7 +28,7 @@ interface BullMqJob {
   /** Only set on a job that a worker has fetched. */
   readonly token: string;
   /** The worker, in a protected field. */
-  readonly queue: { readonly opts: { readonly lockDuration: number } };
+  readonly queue?: { readonly opts?: { readonly lockDuration?: number } };
   moveToWait(token: string): Promise<unknown>;
   /** Resolves with 0 if the job's lock has expired, or has another token. */
   extendLock(token: string, duration: number): Promise<number>;
@@ -56,6 +60,8 @@ export function queueJobOf(processor: object, job: unknown): QueueJob | undefine
 }
 
 function bullMqJob(processor: object, job: BullMqJob): QueueJob {
+  const arrivedAt = nativeClock.now();
+  const lockDuration = job.queue?.opts?.lockDuration ?? DEFAULT_LOCK_DURATION_MS;
   // A command that waits for a connection would keep the worker from closing.
   let wouldBlockClose = false;
   const stop = async (worker: BullMqWorker): Promise<void> => {
@@ -71,8 +77,10 @@ function bullMqJob(processor: object, job: BullMqJob): QueueJob {
       const hosts = instances.filter((each) => isObject(each) && each.constructor === processor.constructor);
       await Promise.all(hosts.map((host) => limited(() => stop((host as { worker: BullMqWorker }).worker))));
     },
+    // Half of it allows for the time from the fetch until the job got here.
+    mayHaveStalled: () => nativeClock.now() - arrivedAt >= lockDuration / 2,
     async confirm() {
-      const isActive = (await job.extendLock(job.token, job.queue.opts.lockDuration)) !== 0;
+      const isActive = (await job.extendLock(job.token, lockDuration)) !== 0;
       if (!isActive) throw new Error('The job has stalled while it waited for its lock.');
     },
     // BullMQ leaves a job alone after an error of this name. If the job was not moved, the stalled check finds the job.
@@ -88,6 +96,7 @@ function bullJob(job: BullJob): QueueJob {
     // Bull's `pause()` and `close()` both reconnect, and end the process if they overlap. So Bull keeps fetching.
     stopFetching: async () => undefined,
     // All deliveries to one worker have the same token, so Bull cannot tell them apart.
+    mayHaveStalled: () => false,
     confirm: async () => undefined,
     // Bull only knows retries. It decides on them from this object, and does not store its options again.
     async requeue(cause) {

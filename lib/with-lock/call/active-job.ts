@@ -6,9 +6,6 @@ import type { QueueJob } from '../../nest/messages/queue-job.js';
 import type { LockedMethod } from '../method/locked-method.js';
 import { isProcessorLock } from './listener-options.js';
 
-/** A job that has waited less than this cannot have stalled, even with a very short `lockDuration`. */
-const CONFIRM_AFTER_MS = 250;
-
 export interface ActiveJob {
   readonly queueJob: QueueJob;
   /** Set once a lock has been refused for a reason that sends the job back. Other decorators may replace an error. */
@@ -27,7 +24,7 @@ export function activeJobOf(method: LockedMethod, { args }: LockKeyContext): Act
  * run twice, so it first asks its queue. If the job has stalled, this releases the lock and rejects.
  */
 export async function confirmAfterWait(job: ActiveJob, lock: LockHandle): Promise<void> {
-  if (lock.waitedMs < CONFIRM_AFTER_MS) return;
+  if (!job.queueJob.mayHaveStalled()) return;
 
   try {
     await unlessAborted(lock.signal, job.queueJob.confirm());

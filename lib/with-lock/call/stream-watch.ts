@@ -162,7 +162,7 @@ function hasEndedSilently(stream: ResultStream): boolean {
   if (!isNodeStream(stream)) return false;
   if (isDestroyed(stream)) return stream.closed !== false;
 
-  const isDrained = stream.writableFinished === true && stream.readableLength === 0 && !mayBeInUse(stream);
+  const isDrained = stateOf(stream)?.ended === true && stream.readableLength === 0 && !mayBeInUse(stream);
   return passesOn(stream) && (stream.readableEnded === true || isDrained);
 }
 
@@ -213,6 +213,8 @@ function isDestroyed(stream: NodeStream & { readonly stream?: NodeStream }): boo
 /** No public member lists a stream's pipes. Source: Node 26, and readable-stream 2 to 4, of which 2 and 3 have no array for one pipe. */
 interface ReadableState {
   readonly flowing?: boolean | null;
+  /** True once the last chunk is in the buffer. */
+  readonly ended?: boolean;
   readonly pipes?: NodeStream | NodeStream[] | null;
 }
 

@@ -159,8 +159,8 @@ export const LOCK_MUTATIONS = mutations({
   'a call with another spelling does not hold the canonical key': {
     invariant: 'exclusion',
     file: 'engine/calls/calls.ts',
-    find: 'this.#spellingsOf(keys, options);',
-    replace: 'this.#spellingsOf(keys, { ...options, isInternal: true });',
+    find: 'this.#spellingsOf(keys, options, shared);',
+    replace: 'this.#spellingsOf(keys, { ...options, isInternal: true }, shared);',
     options: NESTING,
   },
   'the token of a second spelling is not passed on to the canonical key': {

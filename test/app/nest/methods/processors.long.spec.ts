@@ -35,7 +35,7 @@ interface Setup {
   readonly scope?: Scope;
   readonly lock?: RedisLockModuleOptions;
   readonly queueUrl?: string;
-  readonly worker?: { readonly stalledInterval: number };
+  readonly worker?: { readonly stalledInterval: number; readonly lockDuration: number };
   readonly work?: (locks: RedisLockService) => unknown;
 }
 
@@ -262,7 +262,7 @@ it('a job that has stalled while it waited only runs in its next delivery', asyn
   const redis = await startRedis();
   const { app, type, locks, other, queue, add, completed, begun } = await start({
     queueUrl: redis.url,
-    worker: { stalledInterval: 500 },
+    worker: { stalledInterval: 500, lockDuration: 1_000 },
   });
   app.get(type).worker.on('error', () => undefined);
   const held = await other.acquire('customer');
@@ -277,6 +277,23 @@ it('a job that has stalled while it waited only runs in its next delivery', asyn
   await completed(1);
   await app.close();
   expect(begun).toEqual([1]);
+});
+
+it("a job that has only waited briefly runs while its queue's Redis is down", async () => {
+  const redis = await startRedis();
+  const { app, type, locks, other, add, completed, begun } = await start({ queueUrl: redis.url });
+  app.get(type).worker.on('error', () => undefined);
+  const held = await other.acquire('customer');
+  await add(1);
+  await untilWaiting(locks, 'customer');
+  await expect(other.acquire('customer', { wait: 500 })).rejects.toThrow();
+
+  redis.freeze();
+  await held.release();
+
+  await eventually(() => begun.length === 1);
+  redis.resume();
+  await completed(1);
 });
 
 it('a job whose key holds other data fails, and does not block the queue', async () => {
