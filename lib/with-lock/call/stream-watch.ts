@@ -162,7 +162,8 @@ function hasEndedSilently(stream: ResultStream): boolean {
   if (!isNodeStream(stream)) return false;
   if (isDestroyed(stream)) return stream.closed !== false;
 
-  const isDrained = stateOf(stream)?.ended === true && stream.readableLength === 0 && !mayBeInUse(stream);
+  const isDone = stateOf(stream)?.ended === true && stream.writableFinished !== false;
+  const isDrained = isDone && stream.readableLength === 0 && !mayBeInUse(stream);
   return passesOn(stream) && (stream.readableEnded === true || isDrained);
 }
 

@@ -255,6 +255,30 @@ describe('a stream that stays open', () => {
     expect([await isTakenAfter(1_000), log.at('warn')]).toEqual([false, []]);
   });
 
+  it.each<[string, (work: (done: () => void) => void) => Transform]>([
+    [
+      'a write',
+      (work) =>
+        new Transform({
+          transform(_chunk, _encoding, done) {
+            this.push(null);
+            work(done);
+          },
+        }),
+    ],
+    [
+      'its flush',
+      (flush) => new Transform({ transform: (_chunk, _encoding, done) => done(), final: (done) => done(), flush }),
+    ],
+  ])('keeps its lock while a Transform without output is busy with %s', async (_, create) => {
+    const work = deferred();
+    (await service.open(() => create((done) => void work.promise.then(done)))).end('row');
+    expect(await isTakenAfter(1_000)).toBe(true);
+
+    work.resolve();
+    expect(await isTakenAfter(1_000)).toBe(false);
+  });
+
   it('is not kept alive by writes that nobody reads', async () => {
     const stream = await service.open(() => new PassThrough());
     const timer = setInterval(() => stream.write('row'), 1_000);
