@@ -203,7 +203,7 @@ export const LOCK_MUTATIONS = mutations({
     invariant: 'no command',
     file: 'engine/lock/lock-handle.ts',
     find: 'this.#lock.applyMinHold(minHold);',
-    replace: 'void this.#lock.extend(this).catch(() => minHold);',
+    replace: 'void this.extend().catch(() => minHold);',
     options: NESTING,
   },
   'after a crash, attempts are not held back': {
