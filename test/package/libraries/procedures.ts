@@ -154,9 +154,9 @@ async function responsesOf(t: TestContext, path: string, parts: ModuleMetadata) 
 
 const MAPPED = { service: '409', decorator: '409', bug: '500', outage: '503' };
 
-test('tRPC sends a 500 with the key or the address of Redis', async (t) => {
+test('tRPC sends a 500 with the key, but not the address of Redis', async (t) => {
   const responses = await responsesOf(t, 'trpc/orders.', { imports: [TRPCModule.forRoot()], providers: [TrpcRouter] });
-  assert.deepEqual(responses, { service: '500 key', decorator: '500 key', bug: '500 key', outage: '500 key address' });
+  assert.deepEqual(responses, { service: '500 key', decorator: '500 key', bug: '500 key', outage: '500 key' });
 });
 
 test('tRPC with the middleware of the manual sends the right status, and reveals nothing', async (t) => {
