@@ -171,9 +171,22 @@ function hasEndedSilently(stream: ResultStream): boolean {
 function mayBeInUse(stream: ResultStream): boolean {
   if (!isNodeStream(stream)) return stream instanceof WritableStream || stream.locked;
   if (isDestroyed(stream)) return false;
+  if (isTransforming(stream)) return true;
 
   const ends = pipeEndsOf(stream);
   return ends.length > 0 ? ends.some(takesData) : hasReader(stream);
+}
+
+/**
+ * True while this stream, or one that it is piped to, is a `Transform` at work on a chunk or on its flush. One with
+ * unread output may only be waiting for a reader. One that has ended its output often never finishes its last chunk.
+ */
+function isTransforming(stream: NodeStream): boolean {
+  const isFlushing = stream.writableEnded === true && stream.writableFinished === false;
+  const hasWork = passesOn(stream) && ((stream.writableLength ?? 0) > 0 || isFlushing);
+  if (hasWork && stream.readableLength === 0 && stateOf(stream)?.ended !== true) return true;
+
+  return pipesOf(stream).filter(passesOn).some(isTransforming);
 }
 
 function takesData(destination: NodeStream): boolean {
@@ -191,10 +204,14 @@ function hasReader(stream: NodeStream): boolean {
 
 /** The last streams that the data reaches through `pipe()`. */
 function pipeEndsOf(stream: NodeStream): NodeStream[] {
-  return [stateOf(stream)?.pipes ?? []].flat().flatMap((next) => {
+  return pipesOf(stream).flatMap((next) => {
     const ends = passesOn(next) ? pipeEndsOf(next) : [];
     return ends.length > 0 ? ends : next;
   });
+}
+
+function pipesOf(stream: NodeStream): NodeStream[] {
+  return [stateOf(stream)?.pipes ?? []].flat();
 }
 
 /** True for a `Transform`, which stalls its source unless it has a reader of its own. */

@@ -63,6 +63,7 @@ const endless = (options = {}): Readable =>
     },
   });
 const stalled = (): Writable => new Writable({ write: () => undefined });
+const tap = <T>(value: T, use: (value: T) => unknown): T => (use(value), value);
 const all = async (values: AsyncIterable<unknown>): Promise<unknown[]> => Readable.from(values).toArray();
 
 describe('a method that returns a stream', () => {
@@ -277,6 +278,18 @@ describe('a stream that stays open', () => {
 
     work.resolve();
     expect(await isTakenAfter(1_000)).toBe(false);
+  });
+
+  it.each<[string, 'transform' | 'flush', (sink: Transform) => Readable]>([
+    ['is returned', 'transform', (sink) => sink.end('row')],
+    ['is returned', 'flush', (sink) => sink.end('row')],
+    ['reads it', 'transform', (sink) => tap(endless(), (source) => source.pipe(sink))],
+    ['is on its way', 'transform', (sink) => tap(endless(), (source) => source.pipe(sink).pipe(new PassThrough()))],
+  ])('does not fail while a Transform that %s takes minutes for its %s', async (_, step, create) => {
+    const sink = new Transform({ transform: (_chunk, _encoding, done) => done(), [step]: () => undefined });
+    const stream = await service.open(() => create(sink));
+    expect([await isTakenAfter(5 * MINUTE), stream.errored]).toEqual([true, null]);
+    await once(stream.destroy(), 'close');
   });
 
   it('is not kept alive by writes that nobody reads', async () => {
