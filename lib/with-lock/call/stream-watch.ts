@@ -177,16 +177,15 @@ function mayBeInUse(stream: ResultStream): boolean {
   return ends.length > 0 ? ends.some(takesData) : hasReader(stream);
 }
 
-/**
- * True while this stream, or one that it is piped to, is a `Transform` at work on a chunk or on its flush. One with
- * unread output may only be waiting for a reader. One that has ended its output often never finishes its last chunk.
- */
+/** True while this stream, or one that it is piped to, is a `Transform` at work on a chunk or on its flush. */
 function isTransforming(stream: NodeStream): boolean {
+  const { writableLength = 0, writableCorked = 0, readableLength = 0, readableHighWaterMark = 0 } = stream;
   const isFlushing = stream.writableEnded === true && stream.writableFinished === false;
-  const hasWork = passesOn(stream) && ((stream.writableLength ?? 0) > 0 || isFlushing);
-  if (hasWork && stream.readableLength === 0 && stateOf(stream)?.ended !== true) return true;
+  const hasInput = isFlushing || (writableLength > 0 && writableCorked === 0);
+  // With a full buffer, it waits for a reader. With its output ended, it often never finishes its last chunk.
+  const hasRoom = readableLength < readableHighWaterMark && stateOf(stream)?.ended !== true;
 
-  return pipesOf(stream).filter(passesOn).some(isTransforming);
+  return (passesOn(stream) && hasInput && hasRoom) || pipesOf(stream).filter(passesOn).some(isTransforming);
 }
 
 function takesData(destination: NodeStream): boolean {

@@ -292,6 +292,16 @@ describe('a stream that stays open', () => {
     await once(stream.destroy(), 'close');
   });
 
+  it.each<[string, () => Transform]>([
+    ['is corked', () => tap(new PassThrough(), (stream) => stream.cork())],
+    ['has no buffer', () => new PassThrough({ highWaterMark: 0 })],
+  ])('is not kept alive by a write that waits, because it %s', async (_, create) => {
+    const stream = await service.open(create);
+    stream.write('row');
+    stream.read();
+    expect(await isTakenAfter(MINUTE)).toBe(false);
+  });
+
   it('is not kept alive by writes that nobody reads', async () => {
     const stream = await service.open(() => new PassThrough());
     const timer = setInterval(() => stream.write('row'), 1_000);
