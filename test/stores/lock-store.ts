@@ -95,6 +95,18 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
       });
     });
 
+    it('exchanges reports: each process has one, and gets those of the others', async () => {
+      const [one, other] = [`${key}#1`, `${key}#12`];
+      const exchange = async (id: string, text: string) =>
+        [...(await store.exchangeReports(id, text))].filter(([each]) => each.startsWith(key));
+
+      expect(await exchange(other, 'a ä')).toEqual([]);
+      expect(await exchange(one, 'first')).toEqual([[other, 'a ä']]);
+      await exchange(one, 'second');
+      expect(await exchange(other, '')).toEqual([[one, 'second']]);
+      expect(await exchange(one, '')).toEqual([]);
+    });
+
     describe('records', () => {
       const write = (version: number, text: string, more = {}) =>
         store.records.write({ key, version, text, ttl: TTL, base: version, ...more });

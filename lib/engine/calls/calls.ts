@@ -19,6 +19,8 @@ import { LockAssembler, type AssemblyRequest } from './lock-assembler.js';
 import { nameHeldLocks, useWrittenKey } from './refusal-details.js';
 import { spellingGroupsOf, type OtherSpellings } from './spellings.js';
 import { CallTransactions } from './transactions/call-transactions.js';
+import { exemptLocks, guardsCommits } from './transactions/commit-guard.js';
+import { DeadlockDetector } from './transactions/deadlock-detector.js';
 import { TransactionKeeper } from './transactions/transaction-keeper.js';
 
 /** What the app knows about its keys and transactions. */
@@ -56,7 +58,8 @@ export class Calls {
     this.#context = context;
     this.#acquireKeys = acquireKeys;
     this.#transactionFinder = rules.transactionFinder;
-    this.#assembler = new LockAssembler(context.clock, this.#keeper, acquireKeys);
+    const deadlocks = new DeadlockDetector(context, this.#keeper);
+    this.#assembler = new LockAssembler(context.clock, this.#keeper, deadlocks, acquireKeys);
     this.#listenerWaits = new ListenerWaits(context.engineId, this.#keeper);
   }
 
@@ -141,10 +144,13 @@ export class Calls {
       parts === undefined ? this.#acquireKeys(keys, options) : this.#assembler.acquire({ ...parts, keys, options });
     // Performance: a caller that holds nothing needs no further promise.
     const holdsNothing = request === undefined && parts === undefined && locksInScope().length === 0;
-    if (holdsNothing && !this.#keeper.keepsAny) return acquiring;
+    // A lock from `acquire()` is in no scope, so it needs no exemption.
+    const isExempt = !guardsCommits(options) && options.isManual !== true;
+    if (holdsNothing && !isExempt && !this.#keeper.keepsAny) return acquiring;
 
     return acquiring.then(
       (lock) => {
+        if (isExempt) exemptLocks.add(lock);
         request?.add(lock);
         return lock;
       },
@@ -162,7 +168,9 @@ export class Calls {
   addSpellings(lock: LockHandle, added: LockHandle): LockHandle {
     const { keys, acquiredAt, releaseMode } = lock;
     const waitedMs = lock.waitedMs + added.waitedMs;
-    return join([added, lock], keys, { release: releaseMode }).describeAs({ keys, acquiredAt, waitedMs });
+    const joined = join([added, lock], keys, { release: releaseMode }).describeAs({ keys, acquiredAt, waitedMs });
+    if (exemptLocks.has(lock)) exemptLocks.add(joined);
+    return joined;
   }
 
   /** Makes a held lock last until the transactions that are open now have ended, if its work goes on to use them. */

@@ -11,13 +11,25 @@ import type { Clock } from '../time/clock.js';
 import { cancelWith, unlessAborted } from '../util/abort-listeners.js';
 import { CancellationToken } from '../util/cancellation-token.js';
 import type { AcquireKeys, AcquireOptions, Keys } from './acquire-options.interface.js';
+import { deadlockRefusal } from './refusal-details.js';
 import { acquireSpellings, releaseUnused } from './spelling-acquirer.js';
 import { groupsWithout } from './spellings.js';
 import type { CallTransactions } from './transactions/call-transactions.js';
+import type { DeadlockDetector, KeyWait } from './transactions/deadlock-detector.js';
 import type { FollowedCall, TransactionKeeper } from './transactions/transaction-keeper.js';
 
 /** Stops the wait of a call whose transaction has begun to keep one of its keys. No caller sees it. */
 const KEPT = new Error('A transaction of this call keeps the key.');
+
+/** Stops the wait of a deadlock's victim. It is not the caller's error, because other refusals are retried. */
+class Deadlocked extends Error {
+  constructor(
+    readonly key: string,
+    readonly circle: ReadonlySet<string>,
+  ) {
+    super('A transaction of this call is the victim of a deadlock.');
+  }
+}
 
 /** A call whose lock is more than its keys from the store. */
 export interface AssemblyRequest extends FollowedCall {
@@ -52,6 +64,7 @@ export class LockAssembler {
   constructor(
     private readonly clock: Clock,
     private readonly keeper: TransactionKeeper,
+    private readonly deadlocks: DeadlockDetector,
     private readonly acquireKeys: AcquireKeys,
   ) {}
 
@@ -75,7 +88,10 @@ export class LockAssembler {
     return lock;
   }
 
-  /** Like `#tryGetParts()`, but also stops waiting once the call can borrow a key from one of its transactions. */
+  /**
+   * Like `#tryGetParts()`, but also stops waiting once the call can borrow a key from one of its transactions, or if it
+   * is the victim of a deadlock.
+   */
   async #tryWithTransactions(request: AssemblyRequest, limit: WaitLimit): Promise<Parts | undefined> {
     const transactions = lendingTransactionsOf(request);
     const keys = [...new Set(request.spellings.flat())];
@@ -84,14 +100,23 @@ export class LockAssembler {
 
     const token = new CancellationToken(limit.signal?.hangUp);
     const stopWatching = this.keeper.watch(keys, transactions, () => token.cancel(KEPT));
+    const wait: KeyWait = {
+      transactions,
+      keys: offers.length === 0 ? keys : keys.filter((key) => !offers.some(({ lender }) => lender.key === key)),
+      timeoutAt: Math.round(this.clock.epoch() + limit.leftMs),
+      onDeadlock: (key, circle) => token.cancel(new Deadlocked(key, circle)),
+    };
+    this.deadlocks.add(wait);
+
     const getParts = () => this.#tryGetParts(request, offers, limit.withSignal(token));
     try {
       return await (limit.signal === undefined ? getParts() : cancelWith(limit.signal, token, getParts));
     } catch (error) {
       if (error === KEPT) return undefined;
-      throw error;
+      throw error instanceof Deadlocked ? deadlockRefusal(limit.refusal(error.key), error.circle) : error;
     } finally {
       stopWatching();
+      this.deadlocks.remove(wait);
     }
   }
 

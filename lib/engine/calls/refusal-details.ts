@@ -8,8 +8,26 @@ import { currentRequest } from '../scope/client-request.js';
 import type { OtherSpellings } from './spellings.js';
 import type { TransactionKeeper } from './transactions/transaction-keeper.js';
 
-/** How many of a refused caller's other keys its error names. */
+/** How many other keys a refusal names. */
 const MAX_NAMED_KEYS = 10;
+
+/** The refusals whose cause is known, so that guesses would only mislead. */
+const deadlockRefusals = new WeakSet<LockNotAcquiredError>();
+
+export function deadlockRefusal(error: LockNotAcquiredError, circle: ReadonlySet<string>): LockNotAcquiredError {
+  explainRefusal(
+    error,
+    `This is a deadlock: the transactions that keep ${nameKeys([...circle].sort())} wait for each other. ` +
+      'Let this one roll back, and lock those keys together, in one call: see docs/transactions.md#deadlocks.',
+  );
+  deadlockRefusals.add(error);
+  return error;
+}
+
+function nameKeys(keys: readonly string[]): string {
+  const names = keys.slice(0, MAX_NAMED_KEYS).map((key) => `"${key}"`);
+  return `${names.join(', ')}${keys.length > MAX_NAMED_KEYS ? ' and more' : ''}`;
+}
 
 /**
  * Names the locks that the caller held while it waited. Two such errors show that two callers lock in opposite orders.
@@ -20,6 +38,8 @@ export function nameHeldLocks(
   keeper: TransactionKeeper,
   transactions: readonly Transaction[],
 ): void {
+  if (deadlockRefusals.has(error)) return;
+
   const locks = [...locksInScope(), ...(currentRequest()?.heldLocks ?? [])];
   const keys = new Set(locks.flatMap((lock) => lock.keys));
   for (const key of keeper.keysKeptBy(transactions)) {
@@ -27,9 +47,7 @@ export function nameHeldLocks(
     keys.add(key);
   }
 
-  const names = [...keys].slice(0, MAX_NAMED_KEYS).map((key) => `"${key}"`);
-  const more = keys.size > MAX_NAMED_KEYS ? ' and more' : '';
-  if (names.length > 0) explainRefusal(error, `While it waited, the caller held ${names.join(', ')}${more}.`);
+  if (keys.size > 0) explainRefusal(error, `While it waited, the caller held ${nameKeys([...keys])}.`);
   if (keeper.keeps(error.key ?? '')) {
     explainRefusal(
       error,

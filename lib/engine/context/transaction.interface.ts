@@ -15,6 +15,8 @@ export interface Transaction {
    * Calls `listener` before each query is counted, in that query's async context. If it throws, the query fails unsent.
    */
   onQuery(listener: () => void): void;
+  /** Calls `listener` just before the commit, maybe more than once. If it throws, the transaction rolls back instead. */
+  onCommit(listener: () => void): void;
   /** Calls `listener` once when the transaction ends, before the code that awaits its end continues. */
   onEnd(listener: () => void): void;
 }

@@ -152,6 +152,16 @@ export function locksInScope(engineId?: object, keys?: readonly string[]): reado
   return locks ?? NO_LOCKS;
 }
 
+/** The locks of all engines under which the running code works, even if they are lost. */
+export function unreleasedLocksInScope(): readonly LockHandle[] {
+  let locks: LockHandle[] | undefined;
+  for (let scope = scopes.getStore(); scope !== undefined; scope = scope.outer) {
+    const lock = lockOf(scope);
+    if (lock?.isReleased === false) (locks ??= []).push(lock);
+  }
+  return locks ?? NO_LOCKS;
+}
+
 function lockOf({ lock, marker }: Scope): LockHandle | undefined {
   return lock ?? (marker?.lock as LockHandle | undefined);
 }

@@ -9,7 +9,7 @@ import type { TrackedTransaction } from './tracked-transaction.js';
  *
  * - callback-marks.ts, for a method that runs a callback in a transaction
  * - start-marks.ts, for the methods with which an app opens a transaction by hand
- * - handles.ts, for a handle's queries and its end
+ * - handles.ts, for a handle's queries, its commit and its end
  *
  * Any member may throw, because a value may be a mock, or of an unrelated class with the same method names.
  */

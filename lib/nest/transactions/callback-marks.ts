@@ -4,6 +4,7 @@
  */
 import { runWithMarker, type Scope, type ScopeMarker } from '../../engine/scope/async-scope.js';
 import type { ApplyTrap, Method } from '../reflection/replacement.js';
+import { isThenable, startIfLazy } from '../reflection/thenable.js';
 import { tryRead } from './inspection.js';
 import { onSettled } from './method-hooks.js';
 import { Opening } from './start-marks.js';
@@ -70,7 +71,8 @@ export function runsCallback(library: CallbackMethod): ApplyTrap {
 
       const marker = new TransactionMarker([inner, outer].filter((each) => each !== undefined));
       const run = (): unknown => opening.runCallback(() => Reflect.apply(callback, selfOfCallback, given));
-      const result = marker.isOver ? run() : runWithMarker(marker, run);
+      const returned = marker.isOver ? run() : runWithMarker(marker, run);
+      const result = inner === undefined || inner === outer ? returned : checkBeforeCommit(inner, returned);
       return call.onCallbackEnd === undefined ? result : onSettled(result, call.onCallbackEnd);
     };
     // A Proxy keeps the callback's name, which libraries use in their errors.
@@ -93,4 +95,14 @@ export function runsCallback(library: CallbackMethod): ApplyTrap {
       throw error;
     }
   };
+}
+
+/** Fails the callback if a lock refuses the commit, so that the library rolls back. */
+function checkBeforeCommit(transaction: TrackedTransaction, returned: unknown): unknown {
+  const check = (value: unknown): unknown => {
+    const refusal = transaction.refuseCommit();
+    if (refusal !== undefined) throw refusal;
+    return value;
+  };
+  return isThenable(returned) ? (startIfLazy(returned) as PromiseLike<unknown>).then(check) : check(returned);
 }

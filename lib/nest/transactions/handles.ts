@@ -68,6 +68,32 @@ export function ends(isOver: (handle: any, error: unknown) => boolean = () => tr
 }
 
 /**
+ * For a method that commits. If a lock refuses that, the method rolls back instead, and then fails. The rollback cannot
+ * be left to the app, which may return its connection to the pool after a failed commit.
+ *
+ * @param isFinal - false for a call that must not be refused, such as one that only releases a savepoint.
+ */
+export function commits(
+  rollBack: (handle: any, refusal: Error) => unknown,
+  isFinal: (handle: any) => boolean = () => true,
+): HandleHook {
+  return (handle) => (method, self, args) => {
+    const refusal = isFinal(handle) ? openTransactionOf(handle)?.refuseCommit() : undefined;
+    if (refusal === undefined) return Reflect.apply(method, self, args) as unknown;
+
+    const fail = (): Promise<never> => Promise.reject(refusal);
+    return Promise.try(rollBack, handle, refusal).then(fail, fail);
+  };
+}
+
+/** For a method that rolls back. After a refused commit, the library's "no transaction" would hide the refusal. */
+export const rollsBack: HandleHook = (handle) => (method, self, args) => {
+  const run = (): unknown => Reflect.apply(method, self, args);
+  const transaction = latest.get(handle);
+  return transaction?.wasRefused === true && !transaction.isOpen ? Promise.try(run).catch(() => undefined) : run();
+};
+
+/**
  * A database rolls a transaction back when its connection closes, and closes the connection after a timeout. The watch
  * listens to the socket, because an `error` listener on the connection would hide an unhandled error from the app.
  *

@@ -3,6 +3,7 @@
 /** Skips whitespace and comments, which tracers put first. */
 const LEAD = String.raw`^(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*`;
 const BEGIN = new RegExp(String.raw`${LEAD}(?:begin|start\s+transaction)\b`, 'iu');
+const COMMIT = new RegExp(String.raw`${LEAD}(?:commit|end)\b`, 'iu');
 const CONTROL = new RegExp(
   String.raw`${LEAD}(?:begin|start|commit|end|rollback|abort|savepoint|release|set|show)\b`,
   'iu',
@@ -13,6 +14,10 @@ const LEVEL = /\bisolation\s+level\s+(\w+)/iu;
 
 export function beginsTransaction(sql: unknown): sql is string {
   return typeof sql === 'string' && BEGIN.test(sql);
+}
+
+export function commitsTransaction(sql: unknown): boolean {
+  return typeof sql === 'string' && COMMIT.test(sql);
 }
 
 /** True for a statement that reads and writes no data, and so takes no snapshot. */

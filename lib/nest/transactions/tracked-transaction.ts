@@ -1,3 +1,4 @@
+import { CommitGuard } from '../../engine/calls/transactions/commit-guard.js';
 import type { Transaction } from '../../engine/context/transaction.interface.js';
 import { tryRead } from './inspection.js';
 import { isControl, isolationLevelIn } from './statements.js';
@@ -22,13 +23,18 @@ export class TrackedTransaction implements Transaction {
   /** `undefined` while the level is unknown, as when no hook has seen the start. No lock is refused then. */
   #usesSnapshot: boolean | undefined;
   readonly #queryListeners: (() => void)[] = [];
+  readonly #commitListeners: (() => void)[] = [];
+  #wasRefused = false;
   /** `undefined` once the transaction has ended. */
   #endListeners: (() => void)[] | undefined = [];
   /** `undefined` once they run. */
   #waitingWatches: EndWatch[] | undefined = [];
 
   /** @param dialect - the library's name for the database. */
-  constructor(private readonly dialect?: unknown) {}
+  constructor(private readonly dialect?: unknown) {
+    // A lock around the transaction never learns of it, so each transaction is guarded from its start.
+    CommitGuard.of(this);
+  }
 
   get queries(): number {
     return this.#queries;
@@ -51,6 +57,10 @@ export class TrackedTransaction implements Transaction {
 
   onQuery(listener: () => void): void {
     this.#queryListeners.push(listener);
+  }
+
+  onCommit(listener: () => void): void {
+    this.#commitListeners.push(listener);
   }
 
   onEnd(listener: () => void): void {
@@ -101,6 +111,22 @@ export class TrackedTransaction implements Transaction {
     }
     for (const listener of this.#queryListeners) listener();
     this.#queries += 1;
+  }
+
+  /** True once a lock has refused the commit. */
+  get wasRefused(): boolean {
+    return this.#wasRefused;
+  }
+
+  /** Call it just before the commit. If it returns an error, roll back instead, and fail with that error. */
+  refuseCommit(): Error | undefined {
+    try {
+      if (this.isOpen) for (const listener of this.#commitListeners) listener();
+      return undefined;
+    } catch (error) {
+      this.#wasRefused = true;
+      return error as Error;
+    }
   }
 
   /** May be called more than once. */

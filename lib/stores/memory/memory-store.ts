@@ -21,6 +21,7 @@ import {
 import type { GiveUpNote, GiveUpStore } from '../../engine/store/give-up-store.interface.js';
 import type { RecordStore } from '../../engine/store/record-store.interface.js';
 import { MemoryGiveUps } from './memory-give-ups.js';
+import { exchangeInMemory } from './memory-reports.js';
 import type { MemoryLock, MemoryServer, MemorySubscriber } from './memory-server.js';
 import { EXCESS_MS, RESERVATION_MS } from '../scripts/lock-format.js';
 
@@ -163,6 +164,10 @@ export class MemoryStore implements LockStore {
       if (keepFor > SILENT_RELEASE_MS) lock.wakeFirst();
       return 'released';
     });
+  }
+
+  exchangeReports(processId: string, text: string): Promise<ReadonlyMap<string, string>> {
+    return this.#execute((server) => exchangeInMemory(server, this.prefix, processId, text));
   }
 
   inspect(key: string): Promise<StoredLock | null> {

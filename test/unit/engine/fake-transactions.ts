@@ -11,6 +11,7 @@ export class FakeTransaction implements Transaction {
   mayHaveUncountedWrites = false;
   isOpen = true;
   readonly #queryListeners: (() => void)[] = [];
+  readonly #commitListeners: (() => void)[] = [];
   readonly #endListeners: (() => void)[] = [];
 
   constructor(private readonly level: 'read committed' | 'snapshot' = 'read committed') {}
@@ -23,6 +24,10 @@ export class FakeTransaction implements Transaction {
     this.#queryListeners.push(listener);
   }
 
+  onCommit(listener: () => void): void {
+    this.#commitListeners.push(listener);
+  }
+
   onEnd(listener: () => void): void {
     this.#endListeners.push(listener);
   }
@@ -31,6 +36,15 @@ export class FakeTransaction implements Transaction {
   query(): void {
     for (const listener of this.#queryListeners) listener();
     this.queries += 1;
+  }
+
+  /** Ends the transaction. Throws if a lock refuses the commit. */
+  commit(): void {
+    try {
+      for (const listener of this.#commitListeners) listener();
+    } finally {
+      this.end();
+    }
   }
 
   end(): void {

@@ -3,7 +3,9 @@ import type { Claim } from '../../lock/claim.js';
 import { LockHandle } from '../../lock/lock-handle.js';
 import type { ManualHolder } from '../../scope/manual-holder.js';
 import { EXCLUSIVE } from '../../store/permits.js';
+import type { AcquireOptions } from '../acquire-options.interface.js';
 import type { CallTransactions } from './call-transactions.js';
+import { CommitGuard, guardsCommits } from './commit-guard.js';
 import { WorkWatch, type Work } from './work-watch.js';
 
 interface KeptKey {
@@ -23,7 +25,7 @@ interface LocksOfTransaction {
 /** A call that holds a lock, and may use transactions under it. */
 export interface FollowedCall {
   readonly transactions: CallTransactions;
-  readonly options: { readonly target?: string | undefined; readonly transaction?: object | false | undefined };
+  readonly options: Pick<AcquireOptions, 'target' | 'transaction' | 'isName' | 'isManual'>;
   /** Set for a lock from `acquire()`. */
   readonly holder?: ManualHolder | undefined;
   /** True if the lock was acquired earlier, so that a transaction which the call has inherited since is newer. */
@@ -53,6 +55,24 @@ export class TransactionKeeper {
 
   *keysKeptBy(transactions: readonly Transaction[]): Iterable<string> {
     for (const transaction of transactions) yield* this.#locksOf(transaction).kept.keys();
+  }
+
+  /** The keys that stay locked until the transaction ends: those that it keeps, or will keep when their calls end. */
+  keysBoundTo(transaction: Transaction): Set<string> {
+    return new Set(this.#boundTo(transaction).map(({ claim }) => claim.key));
+  }
+
+  /** Whether a call that waits holds up such keys. A call that may be a sibling does not. */
+  isHeldUpBy(transaction: Transaction, call: CallTransactions): boolean {
+    return this.#boundTo(transaction).some(({ start }) => call.mayBorrow(transaction, start));
+  }
+
+  *#boundTo(transaction: Transaction): Generator<KeptKey> {
+    const { kept, works } = this.#locksOf(transaction);
+    yield* kept.values().filter(({ claim }) => claim.lock.isHeld);
+    for (const { claim, standing } of works.usingWorks()) {
+      if (claim.lock.isHeld) yield { claim, start: standing.lendingStart };
+    }
   }
 
   /** The claims with which the call's own transactions keep `key`. */
@@ -103,19 +123,14 @@ export class TransactionKeeper {
       if (claim.permits !== EXCLUSIVE) continue;
 
       const works = this.#addWorks(claim, call);
-      const queriesBefore = new Map(works.keys().map((transaction) => [transaction, transaction.queries]));
-      const isUsed = ([transaction, { standing, hasQueried }]: [Transaction, Work]): boolean => {
-        // A loader may send the work's query in the async context of another call. So any query counts, unless the call
-        // may be a sibling.
-        const hasRunQuery = standing.isCertain ? transaction.queries !== queriesBefore.get(transaction) : hasQueried;
-        return transaction.isOpen && (hasRunQuery || (standing.isOwn && transaction.mayHaveUncountedWrites));
-      };
-
       claim.follow([...works.keys()], () => {
         for (const [transaction, work] of works) this.#locksOf(transaction).works.remove(work);
+
+        const uses = new Map(works.entries().filter(([each, work]) => this.#locksOf(each).works.hasUsed(work)));
+        if (guardsCommits(call.options)) for (const each of uses.keys()) CommitGuard.of(each).add(claim.lock);
         if (!claim.lock.isHeld) return;
 
-        this.#keep(claim, new Map(works.entries().filter(isUsed)));
+        this.#keep(claim, uses);
 
         // `maxHold` and `renew: false` limit a call's work. The commit needs the lock however long it takes.
         const isOnlyKept = claim.runningLenders.length === 0;
@@ -150,6 +165,7 @@ export class TransactionKeeper {
         holder: standing.isOwn ? holder : undefined,
         standing,
         hasQueried: false,
+        queriesBefore: transaction.queries,
       };
       works.add(work, !(isAcquiredEarlier === true && transactions.isInherited(transaction)));
       added.set(transaction, work);

@@ -25,6 +25,8 @@ export interface Work {
   standing: Standing;
   /** True once a query came from the call's own code. */
   hasQueried: boolean;
+  /** The transaction's `queries` when the work began. */
+  readonly queriesBefore: number;
 }
 
 /**
@@ -67,6 +69,19 @@ export class WorkWatch {
   remove(work: Work): void {
     this.#works.delete(work.claim);
     this.#manualWorks.delete(work);
+  }
+
+  /** The works that have used the transaction so far, and whose keys it will therefore keep. */
+  usingWorks(): Iterable<Work> {
+    return this.#works.values().filter((work) => this.hasUsed(work));
+  }
+
+  hasUsed({ standing, hasQueried, queriesBefore }: Work): boolean {
+    const { transaction } = this;
+    // A loader may send the work's query in the async context of another call. So any query counts, unless the call may
+    // be a sibling.
+    const hasRunQuery = standing.isCertain ? transaction.queries !== queriesBefore : hasQueried;
+    return transaction.isOpen && (hasRunQuery || (standing.isOwn && transaction.mayHaveUncountedWrites));
   }
 
   /** The work of this claim, or of the outer call that it is a part of. */

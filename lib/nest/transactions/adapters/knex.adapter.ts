@@ -7,9 +7,10 @@
  */
 import { types } from 'node:util';
 import type { ApplyTrap } from '../../reflection/replacement.js';
+import { ignoreFailure } from '../../reflection/thenable.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
-import { closeOf, link, openTransactionOf, wasHandle } from '../handles.js';
+import { closeOf, commits, link, openTransactionOf, wasHandle, type HandleHook } from '../handles.js';
 import { fieldOf } from '../inspection.js';
 import { hookClassOf } from '../method-hooks.js';
 import { enterStart, Start } from '../start-marks.js';
@@ -21,6 +22,8 @@ interface Knex {
   readonly executionPromise: Promise<unknown>;
   /** True as soon as the commit or rollback is sent. */
   isCompleted(): boolean;
+  /** `executionPromise` then rejects with the error. */
+  rollback(error: Error): Promise<unknown>;
   /** Also reports the statements of savepoints. If the listener throws, the query fails unsent. */
   on(event: 'query', listener: (query: { readonly sql?: unknown }) => void): unknown;
 }
@@ -56,6 +59,18 @@ function follow(trx: Knex): TrackedTransaction | undefined {
   return isNew ? track(trx) : openTransactionOf(trx);
 }
 
+/** Knex reports a failed commit through `executionPromise`, so its callers need not await `commit()`. */
+const mayBeUnawaited: HandleHook = () => (commit, self, args) => {
+  const result: unknown = Reflect.apply(commit, self, args);
+  ignoreFailure(result);
+  return result;
+};
+
+const commitsUnlessRefused = commits(
+  (trx: Knex, refusal) => trx.rollback(refusal),
+  (trx: Knex) => !trx.isCompleted(),
+);
+
 function track(trx: Knex): TrackedTransaction {
   // A client that is not among the providers shows itself here, in time for its next transaction.
   KNEX.hook(trx);
@@ -67,5 +82,5 @@ function track(trx: Knex): TrackedTransaction {
   const end = (): void => transaction.end();
   trx.executionPromise.then(end, end);
   void trx.client.acquireConnection().then((connection) => transaction.endWith(closeOf(connection)));
-  return link(trx, transaction);
+  return link(trx, transaction, { commit: [commitsUnlessRefused, mayBeUnawaited] });
 }

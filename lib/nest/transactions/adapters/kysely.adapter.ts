@@ -8,7 +8,7 @@
 import type { ApplyTrap } from '../../reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
-import { ends, link, openTransactionOf, sends, wasHandle } from '../handles.js';
+import { commits, ends, link, openTransactionOf, rollsBack, sends, wasHandle, type HandleHook } from '../handles.js';
 import { fieldOf, inheritsMethods } from '../inspection.js';
 import { hookClassOf, hookObject, onResolved, onResult } from '../method-hooks.js';
 import { startsByHand } from '../start-marks.js';
@@ -19,6 +19,7 @@ interface Kysely {
   /** Only a transaction that the app ends by hand has these two. */
   readonly isCommitted?: boolean;
   readonly isRolledBack?: boolean;
+  rollback?(): { execute(): Promise<void> };
   transaction(): object;
   startTransaction?(): object;
   getExecutor(): {
@@ -116,11 +117,15 @@ function hookTrxClass(trx: Kysely): void {
   for (const name of DERIVING) hookClassOf(trx, name, onResult(passOn));
 
   // These methods return a command, which does nothing until it is executed.
-  const onExecute = (hookOf: (self: object) => ApplyTrap): ApplyTrap =>
-    onResult((command: object, self: object) => hookObject(command, 'execute', hookOf(self)));
-  const derives = onExecute((self) => onResult((derived: object) => passOn(derived, self)));
+  const onExecute = (...hooks: readonly HandleHook[]): ApplyTrap =>
+    onResult((command: object, self: object) => {
+      for (const hook of hooks) hookObject(command, 'execute', hook(self));
+    });
+  const derives = onExecute((self: object) => onResult((derived: object) => passOn(derived, self)));
   for (const name of ['savepoint', 'rollbackToSavepoint', 'releaseSavepoint']) hookClassOf(trx, name, derives);
-  for (const name of ['commit', 'rollback']) hookClassOf(trx, name, onExecute(ends()));
+  const commitsUnlessRefused = commits((self: Kysely) => self.rollback?.().execute());
+  hookClassOf(trx, 'commit', onExecute(ends(), commitsUnlessRefused));
+  hookClassOf(trx, 'rollback', onExecute(ends(), rollsBack));
 }
 
 function dialectOf(trx: Kysely): string {

@@ -8,7 +8,7 @@ import { nativeClock } from '../../../engine/time/clock.js';
 import type { ApplyTrap } from '../../reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
-import { ends, link, openTransactionOf, wasHandle, type HandleHook } from '../handles.js';
+import { commits, ends, link, openTransactionOf, rollsBack, wasHandle, type HandleHook } from '../handles.js';
 import { fieldOf, inheritsMethods } from '../inspection.js';
 import { before, hookClassOf } from '../method-hooks.js';
 import { connects, startsByHand } from '../start-marks.js';
@@ -30,6 +30,7 @@ interface Session {
   /** True if the transaction runs through a router or a load balancer. */
   readonly isPinned?: boolean;
   inTransaction(): boolean;
+  abortTransaction(): Promise<void>;
   endSession(): Promise<void>;
 }
 
@@ -86,9 +87,15 @@ const isUnknownResult = (error: unknown): boolean =>
     'UnknownTransactionCommitResult',
   ) === true;
 
+/** A commit that is repeated may have succeeded already, so it can no longer be refused. */
+const commitsOnce = commits(
+  (session: Session) => session.abortTransaction(),
+  (session: Session) => !finishing.has(session),
+);
+
 const SESSION_HOOKS = {
-  commitTransaction: [finishes, ends((_session, error) => !isUnknownResult(error))],
-  abortTransaction: [finishes, ends()],
+  commitTransaction: [finishes, ends((_session, error) => !isUnknownResult(error)), commitsOnce],
+  abortTransaction: [finishes, ends(), rollsBack],
   endSession: ends(),
   // The app has given up on a commit with an unknown result, or that commit began before the session was hooked.
   startTransaction: (session: Session) => before(() => session.inTransaction() || openTransactionOf(session)?.end()),

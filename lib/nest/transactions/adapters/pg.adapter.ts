@@ -1,6 +1,6 @@
 /*
  * A pool of `pg`. The app's own statements open and end its transactions. The server says with each reply whether one
- * is open, so only the start is read from a statement.
+ * is open, so only the start and the commit are read from a statement.
  *
  * Undocumented: a pool's `Client`, and a client's `connection` with its `readyForQuery` event.
  */
@@ -11,7 +11,7 @@ import { closeOf, link, openTransactionOf } from '../handles.js';
 import { fieldOf, inheritsMethods, tryRead } from '../inspection.js';
 import { hookClassOf } from '../method-hooks.js';
 import { connects, enterStart, noteBegun, type Start } from '../start-marks.js';
-import { beginsTransaction, isolationLevelIn } from '../statements.js';
+import { beginsTransaction, commitsTransaction, isolationLevelIn } from '../statements.js';
 import { TrackedTransaction } from '../tracked-transaction.js';
 
 interface Client {
@@ -42,22 +42,29 @@ const connectsUnlessCallback: ApplyTrap = (connect, pool, args) =>
 
 const sendsStatement: ApplyTrap = (query, client, args) => {
   const sql = typeof args[0] === 'string' ? args[0] : fieldOf(args[0], 'text');
+  const transaction = openTransactionOf(client);
   try {
-    openTransactionOf(client)?.noteStatement(sql);
+    transaction?.noteStatement(sql);
   } catch (error) {
     return refuse(args, error as Error);
   }
+
+  const refusal = transaction !== undefined && commitsTransaction(sql) ? transaction.refuseCommit() : undefined;
+  const rollBack = (): unknown => Reflect.apply(query, client, ['ROLLBACK']);
+  if (refusal !== undefined) return refuse(args, refusal, Promise.try(rollBack));
+
   if (beginsTransaction(sql)) tryRead(() => awaitBegin(client as Client, { start: enterStart(), sql }));
   return Reflect.apply(query, client, args) as unknown;
 };
 
-/** Fails in the way that the caller expects. A cursor or a stream has no such way. */
-function refuse(args: readonly unknown[], error: Error): unknown {
+/** Fails in the way that the caller expects, once `rollback` has settled. A cursor or a stream has no such way. */
+function refuse(args: readonly unknown[], error: Error, rollback?: Promise<unknown>): unknown {
+  const isDue = Promise.allSettled([rollback]);
   const callback = args.at(-1);
   if (typeof args[0] === 'object' && 'submit' in (args[0] as object)) throw error;
-  if (typeof callback !== 'function') return Promise.reject(error);
+  if (typeof callback !== 'function') return isDue.then(() => Promise.reject(error));
 
-  process.nextTick(callback, error);
+  void isDue.then(() => process.nextTick(callback, error));
   return undefined;
 }
 

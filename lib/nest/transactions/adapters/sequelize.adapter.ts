@@ -6,7 +6,7 @@
 import type { ApplyTrap } from '../../reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
-import { closeOf, ends, link, openTransactionOf, wasHandle } from '../handles.js';
+import { closeOf, commits, ends, link, openTransactionOf, rollsBack, wasHandle } from '../handles.js';
 import { fieldOf, inheritsMethods, isInspectable } from '../inspection.js';
 import { hookClassOf } from '../method-hooks.js';
 import { startsByHand } from '../start-marks.js';
@@ -24,6 +24,7 @@ interface Transaction {
   readonly parent?: Transaction;
   /** Set as soon as the commit or rollback is sent, so it is too early for a release. */
   readonly finished?: string;
+  rollback(): Promise<void>;
 }
 
 export const SEQUELIZE: Adapter<Sequelize, Transaction> = {
@@ -54,7 +55,12 @@ const runsQuery: ApplyTrap = (run, query, args) => {
 /**
  * `commit()` awaits the app's `afterCommit()` hooks, which may need the transaction's keys. A cleanup runs before them.
  */
-const HOOKS = { commit: ends(), rollback: ends(), cleanup: ends(), forceCleanup: ends() };
+const HOOKS = {
+  commit: [ends(), commits((handle: Transaction) => handle.rollback())],
+  rollback: [ends(), rollsBack],
+  cleanup: ends(),
+  forceCleanup: ends(),
+};
 
 function follow(given: Transaction): TrackedTransaction | undefined {
   const handle = rootOf(given);

@@ -6,7 +6,17 @@
  */
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
-import { closeOf, ends, link, openTransactionOf, sends, wasHandle, type HandleHook } from '../handles.js';
+import {
+  closeOf,
+  commits,
+  ends,
+  link,
+  openTransactionOf,
+  rollsBack,
+  sends,
+  wasHandle,
+  type HandleHook,
+} from '../handles.js';
 import { fieldOf, inheritsMethods, tryRead } from '../inspection.js';
 import { before, hookClassOf, hookObject, onResult } from '../method-hooks.js';
 import { awaitStartOn, startsByHand, withoutMarking } from '../start-marks.js';
@@ -30,6 +40,7 @@ interface QueryRunner {
   readonly broadcaster?: object;
   /** Above 1 inside a savepoint. */
   readonly transactionDepth?: number;
+  rollbackTransaction?(): Promise<void>;
 }
 
 const RUNNER = ['startTransaction', 'commitTransaction', 'rollbackTransaction', 'release', 'query'];
@@ -108,16 +119,23 @@ const endsIfOver = ends((runner: QueryRunner) => !isInTransaction(runner));
 
 /** If the command fails, `isTransactionActive` stays true. */
 const endsUnlessSavepoint: HandleHook = (runner: QueryRunner) => (method, self, args) =>
-  ((runner.transactionDepth ?? 1) > 1 ? endsIfOver : ends())(runner)(method, self, args);
+  (isOutermost(runner) ? ends() : endsIfOver)(runner)(method, self, args);
 
 const RUNNER_HOOKS = {
   query: sends(),
   stream: sends(),
-  commitTransaction: endsUnlessSavepoint,
-  rollbackTransaction: endsUnlessSavepoint,
+  commitTransaction: [
+    endsUnlessSavepoint,
+    commits((runner: QueryRunner) => runner.rollbackTransaction?.(), isOutermost),
+  ],
+  rollbackTransaction: [endsUnlessSavepoint, rollsBack],
   // With SQLite, all callers share one runner, so a release does not always end the transaction.
   release: endsIfOver,
 };
+
+function isOutermost({ transactionDepth = 1 }: QueryRunner): boolean {
+  return transactionDepth <= 1;
+}
 
 function isInTransaction({ isTransactionActive, isReleased }: QueryRunner): boolean {
   return isTransactionActive === true && isReleased !== true;

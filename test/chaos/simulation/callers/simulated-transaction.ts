@@ -15,6 +15,7 @@ export class SimulatedTransaction implements Transaction {
   queries = 0;
   isOpen = true;
   readonly #queryListeners: (() => void)[] = [];
+  readonly #commitListeners: (() => void)[] = [];
   readonly #endListeners: (() => void)[] = [];
 
   constructor(
@@ -39,6 +40,10 @@ export class SimulatedTransaction implements Transaction {
     this.#queryListeners.push(listener);
   }
 
+  onCommit(listener: () => void): void {
+    this.#commitListeners.push(listener);
+  }
+
   onEnd(listener: () => void): void {
     this.#endListeners.push(listener);
   }
@@ -47,6 +52,15 @@ export class SimulatedTransaction implements Transaction {
   query(): void {
     for (const listener of this.#queryListeners) listener();
     this.queries += 1;
+  }
+
+  /** Ends the transaction. Throws if a lock refuses the commit. */
+  commit(): void {
+    try {
+      for (const listener of this.#commitListeners) listener();
+    } finally {
+      this.end();
+    }
   }
 
   end(): void {

@@ -16,6 +16,7 @@ import { RELEASE } from '../../../../lib/stores/scripts/release.script.js';
 import { RENEW } from '../../../../lib/stores/scripts/renew.script.js';
 import { REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
 import { RESERVE } from '../../../../lib/stores/scripts/reserve.script.js';
+import { EXCHANGE_REPORTS } from '../../../../lib/stores/scripts/exchange-reports.script.js';
 import { LIST_GIVE_UPS } from '../../../../lib/stores/scripts/list-give-ups.script.js';
 import { NOTE_GIVE_UPS } from '../../../../lib/stores/scripts/note-give-ups.script.js';
 import { REVOKE } from '../../../../lib/stores/scripts/revoke.script.js';
@@ -103,6 +104,7 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(INSPECT),
     call(NOTE_GIVE_UPS, ...oneOf([[], [2, oneOf([0, 900]), oneOf([0, 7]), oneOf([0, 1])]])),
     { script: LIST_GIVE_UPS, keys: ['recent'], args: [2, ...oneOf([[], [value], [value, inbox]])] },
+    { script: EXCHANGE_REPORTS, keys: ['stalls'], args: [oneOf(['p#1', 'p#12']), oneOf(['', '{"a":"b c"}'])] },
     call(TRIAL),
     call(READ_RECORD),
     call(REMOVE_RECORD, ttl),
