@@ -323,6 +323,62 @@ test('calls in one transaction take turns, and do not wait for its end', async (
   assert.equal(await balance(), 4);
 });
 
+test('a deadlock between two replicas has one victim', async (t) => {
+  const replicas = [await startBank(t), await startBank(t)];
+  const hasFirst = [deferred(), deferred()];
+
+  const transfers = replicas.map(({ locks }, index) =>
+    db.transaction(async (tx) => {
+      await locks.withLock(`account:${index}`, () => db.read(tx));
+      hasFirst[index].resolve();
+      await hasFirst[1 - index].promise;
+      await locks.withLock(`account:${1 - index}`, () => {});
+    }),
+  );
+  const errors = (await Promise.allSettled(transfers)).flatMap((each) =>
+    each.status === 'rejected' ? each.reason : [],
+  );
+  assert.deepEqual(
+    errors.map(({ code, waitedMs }) => ({ code, hasTimedOut: waitedMs >= HANG_TIMEOUT_MS })),
+    [{ code: 'LOCK_NOT_ACQUIRED', hasTimedOut: false }],
+  );
+});
+
+for (const place of ['inside', 'around'] as const) {
+  test(`a transaction ${place} a lock that was lost rolls back, unless it has transaction: false`, async (t) => {
+    const bank = await startBank(t);
+    const pay = (options: { transaction?: false }) => {
+      const withLock = (work: () => Promise<unknown>) => bank.locks.withLock('wallet', options, work);
+      const work = (tx: unknown) => addOne(tx).then(() => bank.locks.forceRelease('wallet'));
+      return place === 'inside'
+        ? withLock(() => db.transaction(work))
+        : db.transaction((tx) => withLock(() => work(tx)));
+    };
+
+    // More than any pool has connections, so that a leak would show.
+    for (let count = 0; count < 12; count += 1) await assert.rejects(pay({}), { code: 'LOCK_LOST', reason: 'forced' });
+    assert.equal(await balance(), 0);
+
+    await pay({ transaction: false });
+    assert.equal(await balance(), 1);
+  });
+}
+
+testIf(db.commitAndRollBack, 'a rollback after a refused commit does not hide the refusal', async (t) => {
+  const bank = await startBank(t);
+
+  const paying = db.transaction(async (tx) => {
+    await bank.credit(tx);
+    await bank.locks.forceRelease('wallet');
+    const [commit, rollBack] = db.commitAndRollBack!(tx);
+    await assert.rejects(commit(), { code: 'LOCK_LOST' });
+    await rollBack();
+    await fail();
+  });
+  await assert.rejects(paying, /No funds/u);
+  assert.equal(await balance(), 0);
+});
+
 test('a transaction inside the lock leaves the key free', async (t) => {
   const bank = await startBank(t);
 

@@ -35,6 +35,8 @@ export interface Database<Tx = any> {
   interrupt(tx: Tx): Promise<unknown>;
   /** Makes the next commit fail with an unknown result, so that the driver repeats it. */
   dropCommit?(): Promise<unknown>;
+  /** The two commands of a transaction that was opened by hand. */
+  commitAndRollBack?(tx: Tx): [commit: () => Promise<unknown>, rollBack: () => Promise<unknown>];
   /** Adds a hook that the next commit awaits, after the database has answered. */
   afterCommit?(tx: Tx, hook: () => Promise<unknown>): void;
   close(): Promise<unknown>;
@@ -139,6 +141,10 @@ function typeOrmRunner({ dataSource, create }: Awaited<ReturnType<typeof typeOrm
   const idle: ReturnType<typeof dataSource.createQueryRunner>[] = [];
   return create({
     isByHand: true,
+    commitAndRollBack: ({ queryRunner }) => [
+      () => queryRunner!.commitTransaction(),
+      () => queryRunner!.rollbackTransaction(),
+    ],
     async transaction(work, level) {
       const runner = idle.pop() ?? dataSource.createQueryRunner();
       await runner.startTransaction(level);
@@ -232,6 +238,7 @@ async function knex(isByHand: boolean) {
     transaction: (work, level) => run(client, work, { isolationLevel: lowerCase(level) }),
     savepoint: run,
     requiresNew: (work) => client.transaction(work),
+    commitAndRollBack: isByHand ? (trx) => [async () => trx.commit(), async () => trx.rollback()] : undefined,
     formsOf: (trx) => [trx, { trx }, { transaction: trx }],
     close: () => client.destroy(),
   });
@@ -254,6 +261,7 @@ async function sequelize(isByHand: boolean) {
     {
       client,
       isByHand,
+      commitAndRollBack: (transaction) => [() => transaction.commit(), () => transaction.rollback()],
       transaction: (work, isolationLevel) => run({ isolationLevel }, work),
       savepoint: (transaction, work) => run({ transaction }, work),
       requiresNew: (work) => client.transaction(work),
@@ -508,6 +516,7 @@ export const DATABASES: Record<string, () => Promise<Database>> = {
     const { client, atLevel, create } = await kysely();
     return create({
       isByHand: true,
+      commitAndRollBack: (trx: any) => [() => trx.commit().execute(), () => trx.rollback().execute()],
       async transaction(work, level) {
         const trx = await atLevel(client.startTransaction(), level).execute();
         const rollback = () => trx.rollback().execute();
@@ -540,6 +549,7 @@ export const DATABASES: Record<string, () => Promise<Database>> = {
     return inSql<pg.PoolClient>(async (client, sql) => (await client.query(sql)).rows, {
       client: pool,
       isByHand: true,
+      commitAndRollBack: (client) => [() => client.query('commit;'), () => client.query('rollback')],
       async transaction(work, level) {
         const client = await pool.connect();
         const statements = [level ? `BEGIN ISOLATION LEVEL ${level}` : 'BEGIN', 'COMMIT', 'ROLLBACK'];
@@ -561,6 +571,7 @@ export const DATABASES: Record<string, () => Promise<Database>> = {
     return {
       ...database,
       isByHand: true,
+      commitAndRollBack: (session) => [() => session.commitTransaction(), () => session.abortTransaction()],
       async transaction(work) {
         const session = idle.pop() ?? (await connection.startSession());
         session.startTransaction();
