@@ -126,7 +126,7 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   onBackendError?: 'throw' | 'skip' | 'run';
 
   /**
-   * What happens if the lock was lost while the method ran:
+   * What happens if the lock was lost while the method ran. With both values, its transactions roll back.
    *
    * - `'continue'`: return the result anyway. `lock.signal` aborts, and a warning is logged.
    * - `'reject'`: throw a `LockLostError` instead of the result. HTTP clients get a 424. The method's own errors pass

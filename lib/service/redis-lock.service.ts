@@ -163,8 +163,8 @@ export class RedisLockService {
    * Runs `fn` under the lock, and then releases it. Return values and exceptions pass through unchanged, even if the
    * lock is lost or its release fails.
    *
-   * If `fn` uses a transaction that is already open, the key stays locked until that transaction ends: see
-   * `docs/transactions.md`.
+   * If `fn` uses a transaction that is already open, the key stays locked until that transaction ends. No
+   * transaction under the lock commits after the lock was lost. See `docs/transactions.md`.
    *
    * @example
    * ```ts

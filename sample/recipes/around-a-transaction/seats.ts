@@ -14,12 +14,8 @@ export class Seats {
 
   /** Returns whether there was a seat left for the guest. */
   book(event: string, guest: string): Promise<boolean> {
-    return this.locks.withLock(lockKey`event:${event}`, ({ signal }) =>
-      this.db.transaction(async (sql) => {
-        const isBooked = await this.take(sql, event, guest);
-        signal.throwIfAborted(); // if the lock is lost, roll back
-        return isBooked;
-      }),
+    return this.locks.withLock(lockKey`event:${event}`, () =>
+      this.db.transaction((sql) => this.take(sql, event, guest)),
     );
   }
 

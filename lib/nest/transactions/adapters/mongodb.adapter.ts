@@ -5,6 +5,7 @@
  * operation, and the `explicit` option.
  */
 import { nativeClock } from '../../../engine/time/clock.js';
+import { hide } from '../../../errors/redis-lock.error.js';
 import type { ApplyTrap } from '../../reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
@@ -89,7 +90,11 @@ const isUnknownResult = (error: unknown): boolean =>
 
 /** A commit that is repeated may have succeeded already, so it can no longer be refused. */
 const commitsOnce = commits(
-  (session: Session) => session.abortTransaction(),
+  (session: Session, refusal) => {
+    // The retry loop in MongoDB's manual calls this method on each error of a commit.
+    hide(refusal, { hasErrorLabel: () => false });
+    return session.abortTransaction();
+  },
   (session: Session) => !finishing.has(session),
 );
 
