@@ -3,12 +3,13 @@ import { npmCommand, readNumber, rejectOptions } from '../../support/command-lin
 import { Digest, recordEvents } from './digest.js';
 import { JobSimulation } from './jobs/job-simulation.js';
 import { JOB_WEATHERS } from './jobs/job-weather.js';
-import { QUORUM_WEATHERS } from './quorum/quorum-weather.js';
+import { QUORUM_WEATHERS, quorumStormOf } from './quorum/quorum-weather.js';
 import { QuorumWorld } from './quorum/quorum-world.js';
 import type { Finding, SimulationResult } from './simulate.js';
 import { Trace, type Log } from './trace.js';
 import type { Invariant, Violation } from './watchers/watched.js';
-import { TARGETED_WEATHERS, WEATHERS } from './world/weathers.js';
+import { withTransactions } from './world/weather.js';
+import { TARGETED_WEATHERS, weatherOf, WEATHERS } from './world/weathers.js';
 import { World, type WorldOptions } from './world/world.js';
 
 const DEFAULT_PERMITS = '2,3,5,Infinity';
@@ -41,6 +42,8 @@ const { values } = parseArgs({
     several: { type: 'string' },
     /** How many callers with inner calls, second spellings and transactions each process has. */
     nesting: { type: 'string' },
+    /** Replaces the usual callers of each process with this many whose transactions deadlock. Also on a quorum. */
+    transactions: { type: 'string' },
     json: { type: 'boolean', default: false },
   },
 });
@@ -67,6 +70,7 @@ const given: WorldOptions = {
   ...(values.several !== undefined && { several: readNumber('several', values.several) }),
   ...(values.nesting !== undefined && { nesting: readNumber('nesting', values.nesting) }),
 };
+const transactions = values.transactions === undefined ? undefined : readNumber('transactions', values.transactions, 1);
 /** Digests are compared between runs, so they always begin at the same seed. */
 const from = readNumber('from', values.from ?? String(values.digest ? 1 : Date.now() % 1_000_000));
 const count = readNumber('seeds', values.seeds, 1);
@@ -104,7 +108,8 @@ function optionsFor(seed: number): WorldOptions {
 }
 
 function replayOf(seed: number): string {
-  const choices = (['weather', 'sharing', 'hand-offs', 'leaders', 'several', 'nesting'] as const).flatMap((option) => {
+  const options = ['weather', 'sharing', 'hand-offs', 'leaders', 'several', 'nesting', 'transactions'] as const;
+  const choices = options.flatMap((option) => {
     const value = values[option];
     return value === undefined ? [] : [`--${option}`, value];
   });
@@ -129,7 +134,11 @@ type AnyWorld = World | QuorumWorld | JobSimulation;
 
 function worldOf(seed: number, logTo: (() => Log) | undefined): AnyWorld {
   if (hasJobs) return new JobSimulation(seed, { log: logTo?.(), shrinks: values.shrink });
-  return isQuorum(seed) ? new QuorumWorld(seed, logTo) : new World(seed, logTo, optionsFor(seed));
+  if (transactions === undefined)
+    return isQuorum(seed) ? new QuorumWorld(seed, logTo) : new World(seed, logTo, optionsFor(seed));
+
+  if (isQuorum(seed)) return new QuorumWorld(seed, logTo, withTransactions(quorumStormOf(seed), transactions));
+  return new World(seed, logTo, { ...given, weather: withTransactions(named ?? weatherOf(seed), transactions) });
 }
 
 async function findViolation(world: AnyWorld): Promise<Violation | undefined> {
@@ -150,6 +159,8 @@ if (values.digest) recordEvents(() => digest);
 
 const begin = performance.now();
 let granted = 0;
+let victims = 0;
+let refusedCommits = 0;
 /** How many worlds have run. With `--weather`, seeds that lead to another weather are skipped. */
 let worlds = 0;
 const passedOver = new Set<Invariant>();
@@ -167,6 +178,10 @@ for (let seed = from; seed < from + count && finding === undefined; seed += 1) {
   worlds += 1;
   granted += world.watcher.granted;
   if (world instanceof JobSimulation) digest?.add('history', world.history);
+  else {
+    victims += world.deadlocks.victims;
+    refusedCommits += world.commits.refusals;
+  }
   if (digest !== undefined) console.log(`${seed} ${digest.finish()}`);
   if (violation === undefined) continue;
 
@@ -188,8 +203,9 @@ if (values.json) {
   const seconds = ((performance.now() - begin) / 1_000).toFixed(1);
   // With `--digest`, print to stderr, so that the duration does not show up in a diff of two runs.
   const print = values.digest ? console.error : console.log;
+  const refusals = transactions === undefined ? '' : `${victims} victims, ${refusedCommits} refused commits, `;
   print(
-    `${worlds} worlds from seed ${from} of ${ALL_WEATHERS.length} kinds, ${granted} ${hasJobs ? 'runs' : 'locks'}, ${seconds} s: nothing went wrong`,
+    `${worlds} worlds from seed ${from} of ${ALL_WEATHERS.length} kinds, ${granted} ${hasJobs ? 'runs' : 'locks'}, ${refusals}${seconds} s: nothing went wrong`,
   );
 } else {
   const { seed, weather, invariant, what, replay } = finding;

@@ -33,6 +33,14 @@ const WORLDS = 40;
  *   a sibling that has inherited the transaction's start, if the call got the transaction as an argument.
  * - fresh: a query under an exclusive lock is refused if that lock was acquired after the transaction's snapshot. A lock
  *   never causes a refusal if the transaction's first query was its own work, or if the transaction began under it.
+ * - guarded commit: a transaction does not commit if it has run a query under an exclusive lock that its process knows
+ *   to be lost. No other commit is refused. `maxHold`, `renew: false` and a shutdown do not count as a loss. Jobs,
+ *   leaders, `acquire()` and `transaction: false` are exempt.
+ * - no deadlock: while its processes run and are connected, a circle of waiting transactions ends within two seconds of
+ *   its members' last progress. On a slow link, the limit is one second plus eight round trips. Circles that overlap
+ *   get that time for each victim. A circle within one process needs no connection.
+ * - no false victim: a call in a transaction is refused before its `wait` is over only if it was in a real circle at
+ *   some moment of that wait. No circle gets two victims.
  * - liveness: even if messages are lost, a waiting caller acquires a free key or permit within two seconds, or within
  *   25 s if every `wait` is above 60 s. If a process is ready to lead, there is a new leader within one lease plus that
  *   time, plus 0.3 s for each hanging process in the queue. A caller with a valid ticket continues the lock.
@@ -44,7 +52,8 @@ const WORLDS = 40;
  *   only while another call has the turn.
  * - no false loss: a lock is lost only if it could not be renewed in time, was deleted, or was taken by force. A holder
  *   starts with its whole `ttl`, or with half of it if the lease may come from another caller of its process.
- * - no command: an inner call that shares one held lock sends nothing to Redis.
+ * - no command: an inner call that shares one held lock sends nothing to Redis. A process only exchanges reports while
+ *   a call in one of its transactions has waited for a second, or to withdraw its last report.
  * - no crash: nothing throws or rejects except the documented errors.
  *
  * After a restart or a failover that loses writes, all of this still applies to each holder that is back within the

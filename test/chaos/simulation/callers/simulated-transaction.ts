@@ -1,3 +1,4 @@
+import { CommitGuard } from '../../../../lib/engine/calls/transactions/commit-guard.js';
 import type { Transaction } from '../../../../lib/engine/context/transaction.interface.js';
 
 /** How the calls in a transaction can know it. */
@@ -21,7 +22,10 @@ export class SimulatedTransaction implements Transaction {
   constructor(
     readonly name: string,
     readonly traits: TransactionTraits,
-  ) {}
+  ) {
+    // The hooks in database libraries do the same when a transaction begins.
+    CommitGuard.of(this);
+  }
 
   get mayHaveUncountedWrites(): boolean {
     return this.traits.mayHaveUncountedWrites;

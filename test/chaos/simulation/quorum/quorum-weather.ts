@@ -153,7 +153,11 @@ export const QUORUM_WEATHERS: readonly QuorumWeather[] = [...STORMS, ROLLING_RES
 
 /** One world in five has rolling restarts, because they have more variants than a storm of a few seconds. */
 export function quorumWeatherOf(seed: number): QuorumWeather {
-  return seed % 5 === 3 ? ROLLING_RESTARTS : (STORMS[seed % STORMS.length] as QuorumWeather);
+  return seed % 5 === 3 ? ROLLING_RESTARTS : quorumStormOf(seed);
+}
+
+export function quorumStormOf(seed: number): QuorumWeather {
+  return STORMS[seed % STORMS.length] as QuorumWeather;
 }
 
 /** Whether no message is lost, and no server fails. */

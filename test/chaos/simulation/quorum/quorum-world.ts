@@ -7,6 +7,8 @@ import type { FakeClock } from '../../../support/fake-clock.js';
 import { BaseWorld, PROCESSES, type App, type Participant } from '../world/base-world.js';
 import { Faults } from '../world/faults.js';
 import { Caller, KEYS } from '../callers/caller.js';
+import { SIMULATED_FINDER } from '../callers/simulated-finder.js';
+import { TRANSACTION_KEYS } from '../callers/transaction-caller.js';
 import { SimulatedLink } from '../process/simulated-link.js';
 import { SPACE } from '../redis/simulated-redis.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
@@ -43,9 +45,9 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
   readonly watcher: QuorumWatcher;
   readonly #nodes: readonly SimulatedNode[];
 
-  constructor(seed: number, logTo?: (time: FakeClock) => Log) {
-    super(seed, quorumWeatherOf(seed), logTo);
-    const { weather, random } = this;
+  constructor(seed: number, logTo?: (time: FakeClock) => Log, weather = quorumWeatherOf(seed)) {
+    super(seed, weather, logTo);
+    const { random } = this;
     const isKnown = random() < IDENTIFIED_SHARE || !isQuiet(weather);
     this.#nodes = Array.from({ length: random() < THREE ? 3 : 5 }, (_, index) => this.#newNode(index, isKnown));
     this.watcher = new QuorumWatcher({
@@ -53,7 +55,7 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
       weather,
       maxLatency: Math.max(maxLatency(weather), weather.slowLatency),
       keys: KEYS,
-      healthySince: (process) => this.#healthySince(process),
+      healthySince: (process) => this.healthySince(process),
       nodes: this.#nodes,
       apps: this.apps,
     });
@@ -109,7 +111,8 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
     const store = new QuorumStore({ nodes: links, clock: process.clock, random });
     const quantum =
       random() < 0.3 ? { handOvers: QUANTUM_HANDOVERS, ms: QUANTUM_MS } : { handOvers: 3, ms: random() * 300 };
-    const engine = this.newEngine(process, { store, maxWaiters: Infinity, quantum });
+    const transactionFinder = this.weather.transactions === undefined ? undefined : SIMULATED_FINDER;
+    const engine = this.newEngine(process, { store, maxWaiters: Infinity, quantum, transactionFinder });
     this.apps.push({ process, links, store, engine, candidates: [] });
   }
 
@@ -135,6 +138,7 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
   /** In a crowd, all callers want the same key again and again, and none may starve. */
   #participantsOf(app: App, nth: number): Participant[] {
     const { weather } = this;
+    if (weather.transactions !== undefined) return this.transactionCallers(app);
     if (weather.hasRollingRestarts === true) {
       const habits = nth <= BUSY.processes ? { pauses: BUSY.pauses } : { ...IDLE, longestLease: this.maxTtl };
       return [new OccasionalCaller({ ...this.callerInit(app), watcher: this.watcher, links: app.links, ...habits })];
@@ -146,7 +150,8 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
 
   protected plan(): void {
     const { time, random, log, watcher, weather, apps } = this;
-    const common = { time, random, log, apps, until: this.stormEnd, keys: KEYS };
+    const keys = weather.transactions === undefined ? KEYS : TRANSACTION_KEYS;
+    const common = { time, random, log, apps, until: this.stormEnd, keys };
     const faults = new Faults({ ...common, watcher, server: this.#nodes[0] as SimulatedNode });
     for (const app of apps) faults.planForProcess(app, weather);
     for (const link of apps.flatMap(({ links }) => links)) faults.planForLink(link, weather);
@@ -176,7 +181,7 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
   }
 
   /** The time since which a majority of the servers has answered the process in time. */
-  #healthySince(process: SimulatedProcess): number {
+  protected healthySince(process: SimulatedProcess): number {
     const links = this.apps.find((app) => app.process === process)?.links ?? [];
     const since = links.map((link, index) =>
       Math.max(link.healthySince, (this.#nodes[index] as SimulatedNode).healthySince),

@@ -219,6 +219,7 @@ const LIBRARY = {
   },
   math: {
     huge: Infinity,
+    abs: (value: number) => [Math.abs(number(value))],
     floor: (value: number) => [Math.floor(number(value))],
     max: (...values: readonly number[]) => [Math.max(...values.map(number))],
     min: (...values: readonly number[]) => [Math.min(...values.map(number))],

@@ -128,7 +128,7 @@ export class RedisData {
     ZCARD: (key: string) => this.#fields(key).size,
     ZRANGE: (key: string, from: string, to: string, withScores = '') =>
       this.sorted(key)
-        .slice(Number(from), Number(to) + 1)
+        .slice(Number(from), to === '-1' ? undefined : Number(to) + 1)
         .flatMap((member) => (withScores === '' ? member.slice(0, 1) : member)),
     ZREM: (key: string, ...members: readonly string[]) => this.#remove(key, members),
     ZSCORE: (key: string, member: string) => this.#fields(key).get(member) ?? false,

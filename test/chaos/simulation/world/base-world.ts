@@ -7,10 +7,13 @@ import { KEYS, LONGEST_EXTENSION } from '../callers/caller.js';
 import type { Candidate } from '../callers/candidate.js';
 import type { BaseCallerInit } from '../callers/base-caller.js';
 import { SteadyCaller, type SteadyCallerInit } from '../callers/steady-caller.js';
+import { TransactionCaller } from '../callers/transaction-caller.js';
 import type { SimulatedLink } from '../process/simulated-link.js';
 import { SimulatedProcess } from '../process/simulated-process.js';
 import type { Log } from '../trace.js';
-import type { Violation } from '../watchers/watched.js';
+import { CommitWatch } from '../watchers/commit-watch.js';
+import { DeadlockWatch } from '../watchers/deadlock-watch.js';
+import type { Invariant, Violation } from '../watchers/watched.js';
 import type { Weather } from './weather.js';
 import { CALM } from './weathers.js';
 import type { BaseWatcher } from '../watchers/base-watcher.js';
@@ -51,6 +54,8 @@ export interface CallerGroup extends Pick<SteadyCallerInit, 'permits' | 'pauses'
 export abstract class BaseWorld<W extends Weather> {
   abstract readonly watcher: BaseWatcher;
   readonly time = new FakeClock();
+  readonly deadlocks: DeadlockWatch;
+  readonly commits: CommitWatch;
   protected readonly random: () => number;
   protected readonly log: Log | undefined;
   protected readonly apps: App[] = [];
@@ -69,6 +74,16 @@ export abstract class BaseWorld<W extends Weather> {
     this.current = weather;
     this.stormEnd = this.time.now() + (weather.lasts ?? STORM_MS);
     this.maxTtl = Math.max(weather.extendsTo ?? LONGEST_EXTENSION, ...weather.ttls);
+
+    const report = (invariant: Invariant, what: string): void => this.watcher.report(invariant, what);
+    this.commits = new CommitWatch(report);
+    this.deadlocks = new DeadlockWatch({
+      now: () => this.time.now(),
+      latency: weather.latency,
+      healthySince: (process) => this.healthySince(process),
+      report,
+      log: this.log,
+    });
   }
 
   /** Resolves with the first violation, if there is one. */
@@ -92,9 +107,13 @@ export abstract class BaseWorld<W extends Weather> {
 
   protected abstract plan(): void;
 
+  /** The time since which the servers have answered every command of the process in time. */
+  protected abstract healthySince(process: SimulatedProcess): number;
+
   /** Checks the invariants after a step. */
   protected judge(): void {
     this.watcher.judge();
+    this.deadlocks.judge();
   }
 
   /** Ends the faults that would last beyond the storm. */
@@ -134,10 +153,14 @@ export abstract class BaseWorld<W extends Weather> {
 
   /** `isInboxRefused`: whether the server does not allow the process to subscribe. */
   protected newEngine(
-    { name, clock }: SimulatedProcess,
+    process: SimulatedProcess,
     init: Pick<EngineInit, 'store' | 'quantum' | 'maxWaiters' | 'monitor' | 'otherSpellingsOf' | 'transactionFinder'>,
     isInboxRefused = (): boolean => false,
   ): LockEngine {
+    // `DeadlockWatch` only knows the calls of a `TransactionCaller`, so it cannot judge the reports of other worlds.
+    if (this.weather.transactions !== undefined) this.deadlocks.watchReports(process, init.store);
+
+    const { name, clock } = process;
     const log = {
       lost: (error: Error) => this.log?.(name, error.message),
       releaseUnconfirmed: () => undefined,
@@ -166,6 +189,11 @@ export abstract class BaseWorld<W extends Weather> {
     return groups.flatMap(({ callers, ...terms }) =>
       Array.from({ length: callers }, () => new SteadyCaller({ ...init, ...terms })),
     );
+  }
+
+  protected transactionCallers(app: App): TransactionCaller[] {
+    const init = { ...this.callerInit(app), deadlocks: this.deadlocks, commits: this.commits };
+    return Array.from({ length: this.weather.transactions ?? 0 }, () => new TransactionCaller(init));
   }
 
   #clearUp(): void {

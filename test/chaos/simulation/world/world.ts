@@ -11,6 +11,7 @@ import { HandOffs } from '../callers/hand-offs.js';
 import { NESTING_KEYS, NestingCaller, type NestingCallerInit } from '../callers/nesting-caller.js';
 import { ALONE, drawPermits, type Sharing } from '../callers/sharing.js';
 import { SIMULATED_FINDER } from '../callers/simulated-finder.js';
+import { TRANSACTION_KEYS } from '../callers/transaction-caller.js';
 import { otherSpellingsOf } from '../watchers/nested-call.js';
 import { NestingWatch } from '../watchers/nesting-watch.js';
 import { ReplacementWatcher } from '../watchers/replacement-watcher.js';
@@ -104,7 +105,7 @@ export class World extends BaseWorld<Weather> {
       weather,
       keys: KEYS,
       maxTtl: this.maxTtl,
-      healthySince: (process) => this.#linkOf(process)?.healthySince ?? Infinity,
+      healthySince: (process) => this.healthySince(process),
       graceEndsAt: (process) => this.time.now() + (this.#linkOf(process)?.graceEndsIn() ?? -Infinity) / process.rate,
     });
     // Hand-offs are off in two cases. A late duplicate of an old command could make a used ticket valid again. And
@@ -130,7 +131,8 @@ export class World extends BaseWorld<Weather> {
     const onDeath = (): void => {
       if (weather.startsAgainIn !== undefined) time.setTimer(random() * weather.startsAgainIn, startApp);
     };
-    const keys = this.#nesting === 0 ? KEYS : [...KEYS, ...NESTING_KEYS];
+    const usualKeys = weather.transactions === undefined ? KEYS : TRANSACTION_KEYS;
+    const keys = this.#nesting === 0 ? usualKeys : [...usualKeys, ...NESTING_KEYS];
     const faults = new Faults({
       time,
       random,
@@ -167,6 +169,10 @@ export class World extends BaseWorld<Weather> {
     if (left.length > 0) this.watcher.report('nothing left', `the server still has ${left.join()}`);
   }
 
+  protected healthySince(process: SimulatedProcess): number {
+    return this.#linkOf(process)?.healthySince ?? Infinity;
+  }
+
   #linkOf(process: SimulatedProcess): SimulatedLink | undefined {
     return this.apps.find((app) => app.process === process)?.links[0];
   }
@@ -183,7 +189,7 @@ export class World extends BaseWorld<Weather> {
     const options = { sharing: this.#sharing, handOffs: this.#handOffs, several: this.#several };
     const callers = Array.from({ length: weather.callers }, () => new Caller({ ...init, ...options }));
     const nesting = Array.from({ length: this.#nesting }, () => new NestingCaller({ ...init, ...this.#nestingInit }));
-    return [...app.candidates, ...callers, ...nesting];
+    return [...app.candidates, ...callers, ...nesting, ...this.transactionCallers(app)];
   }
 
   /** Starts another app while the world runs. */
@@ -263,7 +269,8 @@ export class World extends BaseWorld<Weather> {
     });
     const maxWaiters = random() < 0.1 && this.weather.participants === 'mixed' ? 1 : Infinity;
     const monitor = this.#leaders === 0 ? {} : { monitor: watchCandidates(process, watcher) };
-    const transactionFinder = this.#nesting === 0 ? undefined : SIMULATED_FINDER;
+    const hasTransactions = this.#nesting > 0 || this.weather.transactions !== undefined;
+    const transactionFinder = hasTransactions ? SIMULATED_FINDER : undefined;
     const init = { store: link, maxWaiters, quantum, otherSpellingsOf, transactionFinder, ...monitor };
     const engine = this.newEngine(process, init, () => link.isInboxRefused);
     const app = { process, links: [link], store: link, engine, candidates: [] };

@@ -1,0 +1,66 @@
+import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
+import type { HeldLock } from '../../../../lib/engine/lock/held-lock.js';
+import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
+import { LockLostError } from '../../../../lib/errors/lock-lost.error.js';
+import type { SimulatedTransaction } from '../callers/simulated-transaction.js';
+import type { SimulatedProcess } from '../process/simulated-process.js';
+import type { Invariant } from './watched.js';
+
+/** Checks which commits the engine refuses. It only learns of a loss from the signal of each key's lock. */
+export class CommitWatch {
+  refusals = 0;
+  /** For each transaction, the locks under which it has run a query, apart from those of exempt calls. */
+  readonly #guards = new WeakMap<SimulatedTransaction, Set<HeldLock>>();
+  /** The losses of leases that ran out during a call with `renew: false`. */
+  readonly #ranOut = new WeakSet<LockLostError>();
+
+  constructor(private readonly report: (invariant: Invariant, what: string) => void) {}
+
+  /** Runs the work of a call. */
+  async whileHeld<T>(
+    { clock }: SimulatedProcess,
+    lock: LockHandle,
+    { renew }: AcquireOptions,
+    work: () => Promise<T>,
+  ): Promise<T> {
+    if (renew) return work();
+
+    const { expiresAt, signal } = lock;
+    const endsAt = clock.now() + expiresAt - clock.epoch();
+    const onAbort = (): void => {
+      if (signal.reason.reason === 'expired' && clock.now() >= endsAt) this.#ranOut.add(signal.reason);
+    };
+    signal.addEventListener('abort', onAbort);
+    try {
+      return await work();
+    } finally {
+      // After a pause, the timer that aborts the signal may not have fired yet. Reading `isHeld` makes up for that.
+      void lock.isHeld;
+      signal.removeEventListener('abort', onAbort);
+    }
+  }
+
+  onQueryUnder(transaction: SimulatedTransaction, { locks }: LockHandle): void {
+    for (const part of locks) this.#guards.getOrInsert(transaction, new Set()).add(part);
+  }
+
+  commit(transaction: SimulatedTransaction): void {
+    const lost = [...(this.#guards.get(transaction) ?? [])].find((part) => this.#isLostUnplanned(part));
+    try {
+      transaction.commit();
+    } catch (error) {
+      if (!(error instanceof LockLostError)) throw error;
+
+      this.refusals += 1;
+      if (lost === undefined)
+        this.report('guarded commit', `${transaction.name} may commit, but gets ${String(error)}`);
+      return;
+    }
+    if (lost !== undefined) this.report('guarded commit', `${transaction.name} commits after ${lost.signal.reason}`);
+  }
+
+  #isLostUnplanned(part: HeldLock): boolean {
+    const { aborted, reason: loss } = part.signal;
+    return aborted && loss.reason !== 'maxHold' && loss.reason !== 'shutdown' && !this.#ranOut.has(loss);
+  }
+}
