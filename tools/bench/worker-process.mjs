@@ -21,6 +21,10 @@ export class Worker {
     this.ready = this.#answer();
   }
 
+  get pid() {
+    return this.#child.pid;
+  }
+
   async ask(role, args) {
     const answer = this.#answer();
     this.#child.send({ role, args });
