@@ -19,7 +19,7 @@ import { LockAssembler, type AssemblyRequest } from './lock-assembler.js';
 import { nameHeldLocks, useWrittenKey } from './refusal-details.js';
 import { spellingGroupsOf, type OtherSpellings } from './spellings.js';
 import { CallTransactions } from './transactions/call-transactions.js';
-import { exemptLocks, guardsCommits } from './transactions/commit-guard.js';
+import { commitTerms, commitTermsOf } from './transactions/commit-guard.js';
 import { DeadlockDetector } from './transactions/deadlock-detector.js';
 import { TransactionKeeper } from './transactions/transaction-keeper.js';
 
@@ -142,15 +142,14 @@ export class Calls {
 
     const acquiring =
       parts === undefined ? this.#acquireKeys(keys, options) : this.#assembler.acquire({ ...parts, keys, options });
+    const terms = commitTermsOf(options);
     // Performance: a caller that holds nothing needs no further promise.
     const holdsNothing = request === undefined && parts === undefined && locksInScope().length === 0;
-    // A lock from `acquire()` is in no scope, so it needs no exemption.
-    const isExempt = !guardsCommits(options) && options.isManual !== true;
-    if (holdsNothing && !isExempt && !this.#keeper.keepsAny) return acquiring;
+    if (holdsNothing && terms === undefined && !this.#keeper.keepsAny) return acquiring;
 
     return acquiring.then(
       (lock) => {
-        if (isExempt) exemptLocks.add(lock);
+        if (terms !== undefined) commitTerms.set(lock, terms);
         request?.add(lock);
         return lock;
       },
@@ -169,7 +168,8 @@ export class Calls {
     const { keys, acquiredAt, releaseMode } = lock;
     const waitedMs = lock.waitedMs + added.waitedMs;
     const joined = join([added, lock], keys, { release: releaseMode }).describeAs({ keys, acquiredAt, waitedMs });
-    if (exemptLocks.has(lock)) exemptLocks.add(joined);
+    const terms = commitTerms.get(lock);
+    if (terms !== undefined) commitTerms.set(joined, terms);
     return joined;
   }
 

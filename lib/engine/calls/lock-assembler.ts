@@ -14,12 +14,15 @@ import type { AcquireKeys, AcquireOptions, Keys } from './acquire-options.interf
 import { deadlockRefusal } from './refusal-details.js';
 import { acquireSpellings, releaseUnused } from './spelling-acquirer.js';
 import { groupsWithout } from './spellings.js';
-import type { CallTransactions } from './transactions/call-transactions.js';
+import { isDetached, type CallTransactions } from './transactions/call-transactions.js';
 import type { DeadlockDetector, KeyWait } from './transactions/deadlock-detector.js';
 import type { FollowedCall, TransactionKeeper } from './transactions/transaction-keeper.js';
 
 /** Stops the wait of a call whose transaction has begun to keep one of its keys. No caller sees it. */
 const KEPT = new Error('A transaction of this call keeps the key.');
+
+/** Stands for `wait: Infinity`, so that the oldest of such calls is a deadlock's victim. */
+const ENDLESS_MS = 1e12;
 
 /** Stops the wait of a deadlock's victim. It is not the caller's error, because other refusals are retried. */
 class Deadlocked extends Error {
@@ -103,7 +106,7 @@ export class LockAssembler {
     const wait: KeyWait = {
       transactions,
       keys: offers.length === 0 ? keys : keys.filter((key) => !offers.some(({ lender }) => lender.key === key)),
-      timeoutAt: Math.round(this.clock.epoch() + limit.leftMs),
+      timeoutAt: Math.round(this.clock.epoch() + Math.min(limit.leftMs, ENDLESS_MS)),
       onDeadlock: (key, circle) => token.cancel(new Deadlocked(key, circle)),
     };
     this.deadlocks.add(wait);
@@ -193,9 +196,8 @@ export class LockAssembler {
  * A listener, and other work that nobody awaits, inherits the transaction in which it was started, but usually writes
  * outside it. So it has to see the commit, unless it is given that transaction.
  */
-function lendingTransactionsOf({ transactions, options: { reentry, isListener } }: AssemblyRequest): CallTransactions {
-  const isDetached = reentry === 'wait' || (isListener === true && reentry !== 'share');
-  return isDetached ? transactions.givenOnly : transactions;
+function lendingTransactionsOf({ transactions, options }: AssemblyRequest): CallTransactions {
+  return isDetached(options) ? transactions.givenOnly : transactions;
 }
 
 async function waitForTurn(claims: readonly Claim[], limit: WaitLimit): Promise<void> {

@@ -305,4 +305,25 @@ export const LOCK_MUTATIONS = mutations({
     replace: 'regainedMs;',
     weather: 'crashes in a loop',
   },
+  'each process of a circle chooses a victim of its own': {
+    invariant: 'no false victim',
+    file: 'engine/calls/transactions/circles.ts',
+    find: 'one.timeoutAt - other.timeoutAt || (one.id < other.id ? -1 : 1)',
+    replace: 'circle.indexOf(one) - circle.indexOf(other)',
+    options: ['--transactions', '2'],
+  },
+  'a process does not report the keys that it wants': {
+    invariant: 'no deadlock',
+    file: 'engine/calls/transactions/circles.ts',
+    find: 'report: { wanted,',
+    replace: 'report: { wanted: [],',
+    options: ['--transactions', '2'],
+  },
+  'a transaction inside a lost lock commits': {
+    invariant: 'guarded commit',
+    file: 'engine/calls/transactions/commit-guard.ts',
+    find: 'if (permits === EXCLUSIVE)',
+    replace: 'if (permits !== EXCLUSIVE)',
+    options: ['--transactions', '2'],
+  },
 });

@@ -5,6 +5,7 @@ import { SEED } from '../../support/seed.js';
 
 /** `.ci/full simulation` runs more worlds, with other seeds. */
 const WORLDS = 40;
+const TRANSACTION_WORLDS = 20;
 
 /**
  * The simulation checks these invariants after every step of every world:
@@ -63,14 +64,28 @@ const WORLDS = 40;
 it(
   `every invariant holds in ${WORLDS} simulated worlds (SEED=${SEED})`,
   async () => {
-    // Use a child process, because access to globals is several times slower inside Jest.
-    const program = runProgram('chaos/simulation/run.ts', {}, '--seeds', String(WORLDS), '--from', String(SEED));
-    const { code } = await program.exited;
-    const output = program.output();
-    // A failure prints the command that replays its world.
-    expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/ nothing went wrong\n$/u) });
+    const output = await simulate('--seeds', String(WORLDS));
     // If the worlds granted hardly any locks, the invariants would hold trivially.
     expect(Number(/(\d+) locks/u.exec(output)?.[1])).toBeGreaterThan(WORLDS * 5);
   },
   HEAVY_WORK_LIMIT_MS,
 );
+
+it(
+  `every invariant holds in ${TRANSACTION_WORLDS} worlds whose transactions deadlock (SEED=${SEED})`,
+  async () => {
+    const output = await simulate('--seeds', String(TRANSACTION_WORLDS), '--kind', 'single', '--transactions', '2');
+    expect(output).toMatch(/ [1-9]\d* victims, [1-9]\d* refused commits/u);
+  },
+  HEAVY_WORK_LIMIT_MS,
+);
+
+/** Uses a child process, because access to globals is several times slower inside Jest. */
+async function simulate(...options: string[]): Promise<string> {
+  const program = runProgram('chaos/simulation/run.ts', {}, ...options, '--from', String(SEED));
+  const { code } = await program.exited;
+  const output = program.output();
+  // A failure prints the command that replays its world.
+  expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/ nothing went wrong\n$/u) });
+  return output;
+}

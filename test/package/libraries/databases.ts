@@ -549,7 +549,7 @@ export const DATABASES: Record<string, () => Promise<Database>> = {
     return inSql<pg.PoolClient>(async (client, sql) => (await client.query(sql)).rows, {
       client: pool,
       isByHand: true,
-      commitAndRollBack: (client) => [() => client.query('commit;'), () => client.query('rollback')],
+      commitAndRollBack: (client) => [() => client.query('select 1; commit;'), () => client.query('rollback')],
       async transaction(work, level) {
         const client = await pool.connect();
         const statements = [level ? `BEGIN ISOLATION LEVEL ${level}` : 'BEGIN', 'COMMIT', 'ROLLBACK'];

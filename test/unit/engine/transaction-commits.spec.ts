@@ -126,6 +126,29 @@ it('a transaction that outlives the lock around it commits', async () => {
   expect(() => tx.commit()).not.toThrow();
 });
 
+describe.each<[string, Options]>([
+  ['a listener', { isListener: true }],
+  ["a call with reentry: 'wait'", { reentry: 'wait' }],
+])('the transaction of %s', (_, detached) => {
+  const runLosing = (lostKey: string, outer: Options, inner: Options): Promise<unknown> => {
+    const work = () => transact(() => (query(), one.engine.forceRelease(lostKey)));
+    return withLock(outer, () => withLock({ ...detached, ...inner }, work, 'own'));
+  };
+
+  it("commits after the loss of its starter's lock", async () => {
+    await expect(runLosing('a', {}, {})).resolves.toBeUndefined();
+  });
+
+  it('is refused after the loss of its own lock', async () => {
+    await expect(runLosing('own', {}, {})).rejects.toThrow(LockLostError);
+  });
+
+  it("is refused after the loss of its method's other lock", async () => {
+    const method = { ...detached, target: 'Bank.transfer' };
+    await expect(runLosing('a', method, method)).rejects.toThrow(LockLostError);
+  });
+});
+
 it('an inner call with transaction: false does not exempt its outer call', async () => {
   const inner = () => withLock({ reentry: 'share', transaction: false }, () => transact(() => (query(), freeze())));
   await expect(withLock({}, inner)).rejects.toThrow(LockLostError);

@@ -1,4 +1,10 @@
 import type { Transaction, TransactionStart } from '../../context/transaction.interface.js';
+import type { AcquireOptions } from '../acquire-options.interface.js';
+
+/** True for a listener, and for other work that its caller does not await. */
+export function isDetached({ reentry, isListener }: Pick<AcquireOptions, 'reentry' | 'isListener'>): boolean {
+  return reentry === 'wait' || (isListener === true && reentry !== 'share');
+}
 
 /** The open transactions that one call may be in, by how the call knows them. */
 export class CallTransactions {

@@ -9,7 +9,7 @@
  * the earliest of those reports, and lasted until that report at least. So the circle was real, whatever the delays.
  */
 
-/** A time in which a transaction does nothing but wait for the same keys. */
+/** A time in which a transaction waits for the same keys, and starts no query. */
 export interface Stall {
   /** Unique across all processes. A transaction that has made progress gets a new one. */
   readonly id: string;
@@ -63,7 +63,7 @@ export function judge(own: readonly Stall[], others: readonly Report[]): Verdict
   return { report: { wanted, stalls, confirmed }, deadlocks: circles.filter(isConfirmed).map(deadlockOf) };
 }
 
-/** The victim is the stall that would time out first anyway. So a deadlock only fails sooner, and not elsewhere. */
+/** The victim is the stall whose `wait` would run out first anyway. */
 function deadlockOf(circle: readonly Stall[]): Deadlock {
   const [victim] = circle.toSorted((one, other) => one.timeoutAt - other.timeoutAt || (one.id < other.id ? -1 : 1));
   const kept = new Set(circle.flatMap(({ keeps }) => keeps));

@@ -6,16 +6,34 @@ import type { LockHandle } from '../../lock/lock-handle.js';
 import { unreleasedLocksInScope } from '../../scope/async-scope.js';
 import { EXCLUSIVE } from '../../store/permits.js';
 import type { AcquireOptions } from '../acquire-options.interface.js';
+import { isDetached } from './call-transactions.js';
 
-/** The calls whose work may commit after a loss: see `guardsCommits()`. */
-export const exemptLocks = new WeakSet<LockHandle>();
+/** How a call's lock bears on the commits of its work. */
+export interface CommitTerms {
+  readonly isGuarded: boolean;
+  /** True if nobody awaits the call, so that its work is not under the locks around it. */
+  readonly isDetached: boolean;
+}
+
+const USUAL_TERMS: CommitTerms = { isGuarded: true, isDetached: false };
+
+/** Performance: only has the locks whose terms are not the usual ones. */
+export const commitTerms = new WeakMap<LockHandle, CommitTerms>();
 
 /** A job or a leader may save its progress after a loss. The holder of a lock from `acquire()` checks it itself. */
-export function guardsCommits(
-  options: Pick<AcquireOptions, 'transaction' | 'isName' | 'isInternal' | 'isManual'>,
-): boolean {
-  const { transaction, isName, isInternal, isManual } = options;
+export function guardsCommits({
+  transaction,
+  isName,
+  isInternal,
+  isManual,
+}: Pick<AcquireOptions, 'transaction' | 'isName' | 'isInternal' | 'isManual'>): boolean {
   return transaction !== false && isName !== true && isInternal !== true && isManual !== true;
+}
+
+/** Returns `undefined` for the usual terms, and for a lock from `acquire()`, which is in no scope. */
+export function commitTermsOf(options: AcquireOptions): CommitTerms | undefined {
+  if (options.isManual === true || (guardsCommits(options) && !isDetached(options))) return undefined;
+  return { isGuarded: guardsCommits(options), isDetached: isDetached(options) };
 }
 
 /**
@@ -48,7 +66,7 @@ export class CommitGuard {
   }
 
   #newLocksInScope(): LockHandle[] {
-    return unreleasedLocksInScope().filter((lock) => !this.#seen.has(lock) && !exemptLocks.has(lock));
+    return guardedLocksInScope().filter((lock) => !this.#seen.has(lock));
   }
 
   #addAll(handles: readonly LockHandle[]): void {
@@ -61,6 +79,21 @@ export class CommitGuard {
   #check(): void {
     for (const { loss } of this.#locks) if (loss !== undefined && !isPlannedEnd(loss)) throw refusalFor(loss);
   }
+}
+
+function guardedLocksInScope(): LockHandle[] {
+  const guarded: LockHandle[] = [];
+  let detached: LockHandle | undefined;
+
+  for (const lock of unreleasedLocksInScope()) {
+    // The stacked decorators of one method are one call.
+    if (detached !== undefined && (lock.target === undefined || lock.target !== detached.target)) break;
+
+    const terms = commitTerms.get(lock) ?? USUAL_TERMS;
+    if (terms.isGuarded) guarded.push(lock);
+    if (terms.isDetached) detached = lock;
+  }
+  return guarded;
 }
 
 function refusalFor(loss: LockLostError): LockLostError {

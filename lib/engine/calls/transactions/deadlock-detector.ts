@@ -5,7 +5,7 @@ import type { CallTransactions } from './call-transactions.js';
 import { judge, readReport, type Report, type Stall } from './circles.js';
 import type { TransactionKeeper } from './transaction-keeper.js';
 
-/** How long a transaction has to do nothing but wait before it counts as stalled. PostgreSQL's default is the same. */
+/** How long a transaction has to wait without progress before it counts as stalled. PostgreSQL's default is the same. */
 const STALL_MS = 1_000;
 
 /** A circle across processes needs about two such intervals until it is confirmed. */
@@ -18,7 +18,7 @@ const MAX_WANTED_KEYS = 1_000;
 export interface KeyWait {
   readonly transactions: CallTransactions;
   readonly keys: readonly string[];
-  /** When its `wait` runs out, in ms since 1970. */
+  /** When its `wait` runs out, in ms since 1970. It has to be finite. */
   readonly timeoutAt: number;
   /** Has to end the wait. `key` is one of the `circle`'s keys, and one of its own. */
   onDeadlock(key: string, circle: ReadonlySet<string>): void;
@@ -149,8 +149,7 @@ export class DeadlockDetector {
         keys.filter((key) => !transactions.all.some((each) => keysOf(each).has(key))),
       )
       .take(MAX_WANTED_KEYS);
-    // JSON has no `Infinity`.
-    const timeoutAt = waits.reduce((first, wait) => Math.min(first, wait.timeoutAt), Number.MAX_VALUE);
+    const timeoutAt = waits.reduce((first, wait) => Math.min(first, wait.timeoutAt), Infinity);
     return { id, timeoutAt, keeps: [...keysOf(transaction)], wants: [...new Set(wants)] };
   }
 

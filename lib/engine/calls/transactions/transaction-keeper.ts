@@ -62,7 +62,7 @@ export class TransactionKeeper {
     return new Set(this.#boundTo(transaction).map(({ claim }) => claim.key));
   }
 
-  /** Whether a call that waits holds up such keys. A call that may be a sibling does not. */
+  /** Whether a call that waits holds up such keys. It counts as a part of the transaction if it could borrow one. */
   isHeldUpBy(transaction: Transaction, call: CallTransactions): boolean {
     return this.#boundTo(transaction).some(({ start }) => call.mayBorrow(transaction, start));
   }

@@ -47,7 +47,7 @@ export class TransactionCaller extends BaseCaller<TransactionCallerInit> {
   async #transactUnderLock(): Promise<void> {
     const { engine, commits } = this.init;
     const exemption = this.chance(0.4) ? this.one(EXEMPTIONS) : undefined;
-    const terms: AcquireOptions = { ...this.#terms(), wait: 300, ...exemption };
+    const terms: AcquireOptions = { ...this.#terms(1), wait: 300, ...exemption };
     const lock = await this.#tryAcquire(async () => engine.acquire([this.one(OUTER_KEYS)], terms));
     if (lock === undefined) return;
 
@@ -94,9 +94,12 @@ export class TransactionCaller extends BaseCaller<TransactionCallerInit> {
     const drawn = Array.from({ length: this.chance(0.2) ? 2 : 1 }, () => this.one(choice));
     const keys = [...new Set(drawn)].sort() as unknown as Keys;
     const isJob = this.chance(0.1);
-    const terms = { ...this.#terms(), isName: isJob, transactions: transaction.isPassed ? [transaction] : undefined };
+    const transactions = transaction.isPassed ? [transaction] : undefined;
+    const terms = { ...this.#terms(keys.length), isName: isJob, transactions };
     const lock = await this.#tryAcquire(() =>
-      deadlocks.acquire(transaction, keys, terms.wait, async () => engine.acquire(keys, terms)),
+      commits.whileWaiting(transaction, keys, terms, () =>
+        deadlocks.acquire(transaction, keys, terms.wait, async () => engine.acquire(keys, terms)),
+      ),
     );
     if (lock === undefined) return false;
 
@@ -127,12 +130,15 @@ export class TransactionCaller extends BaseCaller<TransactionCallerInit> {
     }
   }
 
-  /** Each call runs a query before it waits for more keys. So the engine can see every circle, and `Infinity` is safe. */
-  #terms(): AcquireOptions {
+  /**
+   * Each call runs a query before it waits for more keys, so its transaction keeps them, and `Infinity` is safe. But a
+   * call for several keys may hold some while it waits. No transaction keeps those, so only `wait` ends such a circle.
+   */
+  #terms(keyCount: number): AcquireOptions {
     const { ttls, isGentle } = this.init.weather;
     return {
       ...DEFAULT_OPTIONS,
-      wait: this.chance(0.3) ? Infinity : 1_200 + Math.floor(this.upTo(7_000)),
+      wait: this.chance(0.3) && keyCount === 1 ? Infinity : 1_200 + Math.floor(this.upTo(7_000)),
       ttl: this.one(ttls),
       release: this.one(['sent', 'confirmed'] as const),
       renew: isGentle || this.chance(0.9),

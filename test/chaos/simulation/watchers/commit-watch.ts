@@ -13,8 +13,23 @@ export class CommitWatch {
   readonly #guards = new WeakMap<SimulatedTransaction, Set<HeldLock>>();
   /** The losses of leases that ran out during a call with `renew: false`. */
   readonly #ranOut = new WeakSet<LockLostError>();
+  /** The calls with `renew: false` that are waiting. They may already have put that limit on a key that they borrow. */
+  readonly #limiting = new Set<{ readonly transaction: SimulatedTransaction; readonly keys: readonly string[] }>();
+  /** The leases that ran out meanwhile. From outside, nothing shows whether that limit was the reason. */
+  readonly #mayHaveRunOut = new WeakSet<HeldLock>();
 
   constructor(private readonly report: (invariant: Invariant, what: string) => void) {}
+
+  async whileWaiting<T>(
+    transaction: SimulatedTransaction,
+    keys: readonly string[],
+    { renew }: AcquireOptions,
+    acquire: () => Promise<T>,
+  ): Promise<T> {
+    const call = { transaction, keys };
+    if (!renew) this.#limiting.add(call);
+    return acquire().finally(() => this.#limiting.delete(call));
+  }
 
   /** Runs the work of a call. */
   async whileHeld<T>(
@@ -41,21 +56,30 @@ export class CommitWatch {
   }
 
   onQueryUnder(transaction: SimulatedTransaction, { locks }: LockHandle): void {
-    for (const part of locks) this.#guards.getOrInsert(transaction, new Set()).add(part);
+    for (const part of locks) {
+      this.#guards.getOrInsert(transaction, new Set()).add(part);
+      part.signal.addEventListener('abort', () => {
+        const isLimited = this.#limiting
+          .values()
+          .some((call) => call.transaction === transaction && call.keys.includes(part.key));
+        if (isLimited && part.signal.reason.reason === 'expired') this.#mayHaveRunOut.add(part);
+      });
+    }
   }
 
   commit(transaction: SimulatedTransaction): void {
-    const lost = [...(this.#guards.get(transaction) ?? [])].find((part) => this.#isLostUnplanned(part));
+    const losses = [...(this.#guards.get(transaction) ?? [])].filter((part) => this.#isLostUnplanned(part));
     try {
       transaction.commit();
     } catch (error) {
       if (!(error instanceof LockLostError)) throw error;
 
       this.refusals += 1;
-      if (lost === undefined)
+      if (losses.length === 0)
         this.report('guarded commit', `${transaction.name} may commit, but gets ${String(error)}`);
       return;
     }
+    const lost = losses.find((part) => !this.#mayHaveRunOut.has(part));
     if (lost !== undefined) this.report('guarded commit', `${transaction.name} commits after ${lost.signal.reason}`);
   }
 

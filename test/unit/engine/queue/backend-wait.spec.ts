@@ -78,6 +78,21 @@ describe('backendWait', () => {
     expect(waiter.error?.code ?? waiter.state).toBe(state);
   });
 
+  it('does not cut `wait` short if it ends in a grace period, and the key is then held', async () => {
+    const graceEndsAt = world.clock.now() + 2_500;
+    Object.assign(world.store, { graceEndsIn: () => graceEndsAt - world.clock.now() });
+    await world.occupy();
+    become('fails');
+    const waiter = watch(world.acquire('a', { wait: 10_000 }));
+    await world.clock.advance(2_100);
+
+    become('works');
+    await world.clock.advance(7_000);
+    expect(waiter.state).toBe('pending');
+    await world.clock.advance(1_000);
+    expect(waiter.error?.code).toBe('LOCK_NOT_ACQUIRED');
+  });
+
   it('does not end if a reply arrives at the last moment', async () => {
     become('fails');
     const waiter = watch(world.acquire('a', { wait: 60_000, backendWait: 100 }));
