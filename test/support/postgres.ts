@@ -19,12 +19,13 @@ const POSTGRES_PROGRAM: Program = {
 const AS_ITS_USER = `chown postgres "$HOME" && exec setpriv --reuid postgres --regid postgres --clear-groups "$0" "$@"`;
 
 const SERVER = `"$0/initdb" --pgdata "$HOME/data" --username test --auth trust --no-sync &&
-  exec "$0/postgres" -D "$HOME/data" -p "$1" -c listen_addresses=127.0.0.1 -c unix_socket_directories= -c fsync=off`;
+  exec "$0/postgres" -D "$HOME/data" -p "$1" -c listen_addresses=127.0.0.1 -c unix_socket_directories= -c fsync=off \\
+  -c max_connections="$2"`;
 
 /** Starts a PostgreSQL server on loopback, and returns its URL. The server never outlives this process. */
-export async function startPostgres(): Promise<string> {
+export async function startPostgres(maxConnections = 100): Promise<string> {
   const port = await freePort();
-  const command = ['/bin/sh', '-c', SERVER, dirname(requireProgram(POSTGRES_PROGRAM)), `${port}`];
+  const command = ['/bin/sh', '-c', SERVER, dirname(requireProgram(POSTGRES_PROGRAM)), `${port}`, `${maxConnections}`];
   const asItsUser = process.getuid?.() === 0 ? ['/bin/sh', '-c', AS_ITS_USER] : [];
   await startInFolder([...asItsUser, ...command], 'ready to accept connections');
   return `postgres://test@127.0.0.1:${port}/postgres`;

@@ -105,7 +105,7 @@ export class LockAssembler {
     const stopWatching = this.keeper.watch(keys, transactions, () => token.cancel(KEPT));
     const wait: KeyWait = {
       transactions,
-      keys: offers.length === 0 ? keys : keys.filter((key) => !offers.some(({ lender }) => lender.key === key)),
+      missingKeys: () => keys.filter((key) => !offers.some(({ lender }) => lender.key === key && lender.lock.isHeld)),
       timeoutAt: Math.round(this.clock.epoch() + Math.min(limit.leftMs, ENDLESS_MS)),
       onDeadlock: (key, circle) => token.cancel(new Deadlocked(key, circle)),
     };

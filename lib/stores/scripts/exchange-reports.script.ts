@@ -2,7 +2,7 @@ import { REPORT_KEPT_MS } from '../../engine/store/lock-store.interface.js';
 import { defineScript, type LockScript } from './define-script.js';
 import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { lua, luaConstants } from './lua-template.js';
-import { failIfReadOnly } from './replica.lua.js';
+import { refuseSetOnReplica } from './replica.lua.js';
 
 /**
  * Implements `LockStore.exchangeReports()`. The reports are in a sorted set, because the documented permissions allow no
@@ -27,11 +27,7 @@ export const EXCHANGE_REPORTS: LockScript<Map<string, string>> = {
       ${READ_CLOCK}
       local now = ${CLOCK_MS}
 
-      -- This write changes nothing. A replica refuses it, and must not answer, because it may have stale data.
-      -- It also comes first because a server with full memory refuses a script that begins with ZADD.
-      local probeReply = redis.pcall('ZREM', stalls, '')
-      if type(probeReply) ~= 'table' then probeReply = nil end
-      ${failIfReadOnly('probeReply')}
+      ${refuseSetOnReplica('stalls')}
 
       local others = {}
       local stored = redis.call('ZRANGE', stalls, '0', '-1', 'WITHSCORES')

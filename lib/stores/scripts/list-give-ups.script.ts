@@ -7,7 +7,7 @@ import {
 import { defineScript, toInteger, type LockScript, type ScriptArgs } from './define-script.js';
 import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { lua, luaConstants } from './lua-template.js';
-import { failIfReadOnly } from './replica.lua.js';
+import { refuseSetOnReplica } from './replica.lua.js';
 
 /**
  * Puts keys on a list, or reads the list if it gets no keys. The list is a sorted set, whose scores are the times at
@@ -30,11 +30,7 @@ export const LIST_GIVE_UPS = defineScript('list-give-ups', {
     ${READ_CLOCK}
     local now = ${CLOCK_MS}
 
-    -- This write changes nothing. A replica refuses it, and must not answer, because it may have stale data.
-    -- It also comes first because a server with full memory refuses a script that begins with ZADD.
-    local probeReply = redis.pcall('ZREM', list, '')
-    if type(probeReply) ~= 'table' then probeReply = nil end
-    ${failIfReadOnly('probeReply')}
+    ${refuseSetOnReplica('list')}
 
     if not ARGV[2] then return { now, redis.call('ZRANGE', list, 0, limit, 'WITHSCORES') } end
 

@@ -18,6 +18,21 @@ export function failIfReadOnly(reply: string): string {
 }
 
 /**
+ * Like `refuseOnReplica()`, for a sorted set that is not a lock. The script may then write although the memory is full.
+ *
+ * @defines probeReply
+ */
+export function refuseSetOnReplica(key: string): string {
+  return lua`
+    -- This write changes nothing. A replica refuses it, and must not answer, because it may have stale data.
+    -- It also comes first because a server with full memory refuses a script that begins with ZADD.
+    local probeReply = redis.pcall('ZREM', ${key}, '')
+    if type(probeReply) ~= 'table' then probeReply = nil end
+    ${failIfReadOnly('probeReply')}
+  `;
+}
+
+/**
  * Fails the script on a replica, with a write that changes nothing on a master.
  *
  * The write is a `SET`, because a server with full memory refuses that. After a write such as `DEL`, the server would

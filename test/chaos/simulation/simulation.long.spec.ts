@@ -39,7 +39,8 @@ const TRANSACTION_WORLDS = 20;
  *   leaders, `acquire()` and `transaction: false` are exempt.
  * - no deadlock: while its processes run and are connected, a circle of waiting transactions ends within two seconds of
  *   its members' last progress. On a slow link, the limit is one second plus eight round trips. Circles that overlap
- *   get that time for each victim. A circle within one process needs no connection.
+ *   get that time for each victim. A circle within one process needs no connection. After an outdated report has
+ *   expired, a circle gets another second.
  * - no false victim: a call in a transaction is refused before its `wait` is over only if it was in a real circle at
  *   some moment of that wait. No circle gets two victims.
  * - liveness: even if messages are lost, a waiting caller acquires a free key or permit within two seconds, or within

@@ -119,6 +119,11 @@ describe('a transaction around the lock', () => {
   });
 });
 
+it('a transaction inside the lock is refused if its queries came from another context', async () => {
+  const work = (): void => (runInScope(undefined, query), freeze());
+  await expect(withLock({}, () => transact(work))).rejects.toThrow(LockLostError);
+});
+
 it('a transaction that outlives the lock around it commits', async () => {
   await withLock({}, query);
   freeze();
@@ -146,6 +151,14 @@ describe.each<[string, Options]>([
   it("is refused after the loss of its method's other lock", async () => {
     const method = { ...detached, target: 'Bank.transfer' };
     await expect(runLosing('a', method, method)).rejects.toThrow(LockLostError);
+  });
+
+  it("is refused after the loss of its method's other lock, even if its own key is borrowed", async () => {
+    const keeping = { transactions: [new FakeTransaction()] };
+    await withLock(keeping, () => keeping.transactions[0]?.query(), 'own');
+
+    const method = { ...detached, target: 'Bank.transfer' };
+    await expect(runLosing('a', method, { ...method, ...keeping })).rejects.toThrow(LockLostError);
   });
 });
 

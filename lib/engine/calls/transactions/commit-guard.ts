@@ -13,6 +13,8 @@ export interface CommitTerms {
   readonly isGuarded: boolean;
   /** True if nobody awaits the call, so that its work is not under the locks around it. */
   readonly isDetached: boolean;
+  /** The call's decorated method. A borrowed lock has that of its lender. */
+  readonly target?: string | undefined;
 }
 
 const USUAL_TERMS: CommitTerms = { isGuarded: true, isDetached: false };
@@ -33,7 +35,7 @@ export function guardsCommits({
 /** Returns `undefined` for the usual terms, and for a lock from `acquire()`, which is in no scope. */
 export function commitTermsOf(options: AcquireOptions): CommitTerms | undefined {
   if (options.isManual === true || (guardsCommits(options) && !isDetached(options))) return undefined;
-  return { isGuarded: guardsCommits(options), isDetached: isDetached(options) };
+  return { isGuarded: guardsCommits(options), isDetached: isDetached(options), target: options.target };
 }
 
 /**
@@ -55,8 +57,9 @@ export class CommitGuard {
   private constructor(transaction: Transaction) {
     transaction.onQuery(() => this.#addAll(this.#newLocksInScope()));
     transaction.onCommit(() => {
+      // The queries may have been uncounted, or sent from another async context.
       const unseen = this.#newLocksInScope();
-      if (unseen.length > 0 && transaction.mayHaveUncountedWrites) this.#addAll(unseen);
+      if (unseen.length > 0 && (transaction.queries > 0 || transaction.mayHaveUncountedWrites)) this.#addAll(unseen);
       this.#check();
     });
   }
@@ -83,15 +86,16 @@ export class CommitGuard {
 
 function guardedLocksInScope(): LockHandle[] {
   const guarded: LockHandle[] = [];
-  let detached: LockHandle | undefined;
+  let detached: CommitTerms | undefined;
 
   for (const lock of unreleasedLocksInScope()) {
-    // The stacked decorators of one method are one call.
-    if (detached !== undefined && (lock.target === undefined || lock.target !== detached.target)) break;
-
     const terms = commitTerms.get(lock) ?? USUAL_TERMS;
+    // The stacked decorators of one method are one call.
+    const isSameCall = detached?.target !== undefined && detached.target === (terms.target ?? lock.target);
+    if (detached !== undefined && !isSameCall) break;
+
     if (terms.isGuarded) guarded.push(lock);
-    if (terms.isDetached) detached = lock;
+    if (terms.isDetached) detached = terms;
   }
   return guarded;
 }

@@ -17,7 +17,8 @@ const MAX_WANTED_KEYS = 1_000;
 /** A call that waits for keys, and so holds up its transactions. */
 export interface KeyWait {
   readonly transactions: CallTransactions;
-  readonly keys: readonly string[];
+  /** The call's keys, except those that it has borrowed and not lost since. */
+  readonly missingKeys: () => readonly string[];
   /** When its `wait` runs out, in ms since 1970. It has to be finite. */
   readonly timeoutAt: number;
   /** Has to end the wait. `key` is one of the `circle`'s keys, and one of its own. */
@@ -145,8 +146,8 @@ export class DeadlockDetector {
     // A call can borrow a key from its own transactions before they end.
     const wants = waits
       .values()
-      .flatMap(({ keys, transactions }) =>
-        keys.filter((key) => !transactions.all.some((each) => keysOf(each).has(key))),
+      .flatMap(({ missingKeys, transactions }) =>
+        missingKeys().filter((key) => !transactions.all.some((each) => keysOf(each).has(key))),
       )
       .take(MAX_WANTED_KEYS);
     const timeoutAt = waits.reduce((first, wait) => Math.min(first, wait.timeoutAt), Infinity);
@@ -154,7 +155,7 @@ export class DeadlockDetector {
   }
 
   #refuse(wait: KeyWait, circle: ReadonlySet<string>): void {
-    const key = wait.keys.find((each) => circle.has(each));
+    const key = wait.missingKeys().find((each) => circle.has(each));
     if (key === undefined) return;
 
     this.remove(wait);

@@ -40,18 +40,20 @@ export class CommitWatch {
   ): Promise<T> {
     if (renew) return work();
 
-    const { expiresAt, signal } = lock;
-    const endsAt = clock.now() + expiresAt - clock.epoch();
-    const onAbort = (): void => {
-      if (signal.reason.reason === 'expired' && clock.now() >= endsAt) this.#ranOut.add(signal.reason);
+    const endsAt = clock.now() + lock.expiresAt - clock.epoch();
+    // Keys that run out at the same time may each have an error of their own.
+    const signals = lock.locks.map(({ signal }) => signal);
+    const onAbort = ({ target }: Event): void => {
+      const loss = (target as AbortSignal).reason;
+      if (loss.reason === 'expired' && clock.now() >= endsAt) this.#ranOut.add(loss);
     };
-    signal.addEventListener('abort', onAbort);
+    for (const signal of signals) signal.addEventListener('abort', onAbort);
     try {
       return await work();
     } finally {
-      // After a pause, the timer that aborts the signal may not have fired yet. Reading `isHeld` makes up for that.
-      void lock.isHeld;
-      signal.removeEventListener('abort', onAbort);
+      // After a pause, the timer that aborts the signal may not have fired yet. Reading `loss` makes up for that.
+      void lock.loss;
+      for (const signal of signals) signal.removeEventListener('abort', onAbort);
     }
   }
 

@@ -13,6 +13,8 @@ const STALL_MS = 1_000;
 const CIRCLE_MS = 2_000;
 /** On a slow link, a circle may instead last for `STALL_MS` plus this many round trips. */
 const ROUND_TRIPS = 8;
+/** A working process repeats its report well within this time. */
+const OUTDATED_MS = 500;
 
 export interface DeadlockWatchInit {
   readonly now: () => number;
@@ -43,7 +45,8 @@ interface Wait {
   /** Each circle that the call has been in, by its waits' IDs. */
   readonly circles: Map<string, Circle>;
   readonly id: number;
-  isVictim: boolean;
+  /** When the call was refused as a victim. */
+  refusedAt?: number;
 }
 
 /** Calls of different transactions. Each call waits for a key that the next one's transaction keeps. */
@@ -54,6 +57,10 @@ export class DeadlockWatch {
   victims = 0;
   readonly #members = new Map<SimulatedTransaction, Member>();
   readonly #waits = new Set<Wait>();
+  /** When each report was last sent, by its process ID and text. */
+  readonly #sentAt = new Map<string, number>();
+  /** When each process last got a report whose sender had stopped repeating it. */
+  readonly #misledAt = new Map<SimulatedProcess, number>();
   #circles: readonly Circle[] = [];
   #count = 0;
 
@@ -73,7 +80,7 @@ export class DeadlockWatch {
     const member = this.#members.get(transaction) as Member;
     const { clock } = member.process;
     const id = (this.#count += 1);
-    const wait: Wait = { member, keys, since: clock.now(), circles: new Map(), id, isVictim: false };
+    const wait: Wait = { member, keys, since: clock.now(), circles: new Map(), id };
     this.init.log?.(member.name, `waits ${waitMs} for ${keys.join()}`);
     this.#waits.add(wait);
     this.#onChange(member);
@@ -121,7 +128,15 @@ export class DeadlockWatch {
       last = text;
       if (!isWithdrawal && !this.#waits.values().some(isStalled))
         this.init.report('no command', `${process.name} exchanges reports, but none of its calls has waited for long`);
-      return exchange(processId, text);
+
+      this.#sentAt.set(`${processId} ${text}`, this.init.now());
+      return exchange(processId, text).then((others) => {
+        const now = this.init.now();
+        const isOutdated = (report: readonly string[]): boolean =>
+          now - (this.#sentAt.get(report.join(' ')) ?? now) > OUTDATED_MS;
+        if (others.entries().some(isOutdated)) this.#misledAt.set(process, now);
+        return others;
+      });
     };
   }
 
@@ -147,20 +162,29 @@ export class DeadlockWatch {
     return Math.max(
       ...circle.map(({ member }) => member.changedAt),
       ...[...processes].map(({ lastPauseAt }) => lastPauseAt),
+      // An outdated report may seem to overlap with the circle, and its sender will not confirm that.
+      ...[...processes].map((process) => (this.#misledAt.get(process) ?? -Infinity) - STALL_MS),
       // A circle within one process needs no connection.
       ...(processes.size > 1 ? [...processes].map(this.init.healthySince) : []),
     );
   }
 
-  /** A victim needs a circle that no earlier victim has broken. */
+  /**
+   * A victim needs a circle that no earlier victim has broken. Victims of the same instant get their errors in any
+   * order, so one that has a circle without this call may have come later.
+   */
   #checkVictim(wait: Wait): void {
     const circles = [...wait.circles.values()];
     const what = `${wait.member.name} is refused ${wait.keys.join()} early`;
+    const hasOwnCircle = (other: Wait): boolean => other.circles.values().some((circle) => !circle.includes(wait));
+    const cameEarlier = (other: Wait): boolean =>
+      other.refusedAt !== undefined && (other.refusedAt < this.init.now() || !hasOwnCircle(other));
+
     if (circles.length === 0) this.init.report('no false victim', `${what}, but was in no circle`);
-    else if (circles.every((circle) => circle.some(({ isVictim }) => isVictim)))
+    else if (circles.every((circle) => circle.some(cameEarlier)))
       this.init.report('no false victim', `${what}, but ${circles.map(describe).join(' and ')} already had a victim`);
 
-    wait.isVictim = true;
+    wait.refusedAt = this.init.now();
     this.victims += 1;
   }
 

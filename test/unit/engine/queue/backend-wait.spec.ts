@@ -84,10 +84,14 @@ describe('backendWait', () => {
     await world.occupy();
     become('fails');
     const waiter = watch(world.acquire('a', { wait: 10_000 }));
-    await world.clock.advance(2_100);
+    await world.clock.advance(1_000);
 
-    become('works');
-    await world.clock.advance(7_000);
+    // A grace period holds the next attempt back.
+    const graceEnds = new Promise<void>((resolve) => void world.clock.setTimerAt(graceEndsAt, resolve));
+    world.store.givesUp = false;
+    for (const method of ['acquire', 'acquireOrQueue'] as const)
+      world.store.intercept(method, (_, run) => graceEnds.then(run));
+    await world.clock.advance(8_100);
     expect(waiter.state).toBe('pending');
     await world.clock.advance(1_000);
     expect(waiter.error?.code).toBe('LOCK_NOT_ACQUIRED');
