@@ -1,3 +1,5 @@
+import type { LockLostError } from '../../errors/lock-lost.error.js';
+
 /**
  * One database transaction, including its savepoints. An adapter returns the same object for as long as the transaction
  * is open, however it was found. No member throws.
@@ -11,12 +13,12 @@ export interface Transaction {
   readonly hasSnapshot: boolean;
   /** False once the database has ended the transaction, or its last commit or rollback has failed. */
   readonly isOpen: boolean;
+  /** The transaction rolls back instead of committing if one of the added locks is lost. */
+  readonly commitGuard: { add(lock: { readonly loss: LockLostError | undefined }): void };
   /**
    * Calls `listener` before each query is counted, in that query's async context. If it throws, the query fails unsent.
    */
   onQuery(listener: () => void): void;
-  /** Calls `listener` just before the commit, maybe more than once. If it throws, the transaction rolls back instead. */
-  onCommit(listener: () => void): void;
   /** Calls `listener` once when the transaction ends, before the code that awaits its end continues. */
   onEnd(listener: () => void): void;
 }

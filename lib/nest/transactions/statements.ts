@@ -3,8 +3,8 @@
 /** Skips whitespace and comments, which tracers put first. */
 const LEAD = String.raw`^(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*`;
 const BEGIN = new RegExp(String.raw`${LEAD}(?:begin|start\s+transaction)\b`, 'iu');
-/** Also matches a commit after other statements. */
-const COMMIT = new RegExp(String.raw`${LEAD}(?:commit|end)\b|;\s*commit\b`, 'iu');
+/** Also matches a commit that ends several statements. Elsewhere in the text, it could be part of a string. */
+const COMMIT = new RegExp(String.raw`${LEAD}(?:commit|end)\b|;\s*commit(?:\s+(?:work|transaction))?[\s;]*$`, 'iu');
 const CONTROL = new RegExp(
   String.raw`${LEAD}(?:begin|start|commit|end|rollback|abort|savepoint|release|set|show)\b`,
   'iu',

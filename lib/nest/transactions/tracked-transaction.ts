@@ -18,12 +18,12 @@ export type EndWatch = (end: () => void) => (() => void) | undefined;
 export class TrackedTransaction implements Transaction {
   /** Sources of writes that no hook counts. Each returns whether there may be such a write now. */
   readonly uncountedWrites = new Map<unknown, () => boolean>();
+  readonly commitGuard = new CommitGuard(this);
 
   #queries = 0;
   /** `undefined` while the level is unknown, as when no hook has seen the start. No lock is refused then. */
   #usesSnapshot: boolean | undefined;
   readonly #queryListeners: (() => void)[] = [];
-  readonly #commitListeners: (() => void)[] = [];
   #wasRefused = false;
   /** `undefined` once the transaction has ended. */
   #endListeners: (() => void)[] | undefined = [];
@@ -31,10 +31,7 @@ export class TrackedTransaction implements Transaction {
   #waitingWatches: EndWatch[] | undefined = [];
 
   /** @param dialect - the library's name for the database. */
-  constructor(private readonly dialect?: unknown) {
-    // A lock around the transaction never learns of it, so each transaction is guarded from its start.
-    CommitGuard.of(this);
-  }
+  constructor(private readonly dialect?: unknown) {}
 
   get queries(): number {
     return this.#queries;
@@ -57,10 +54,6 @@ export class TrackedTransaction implements Transaction {
 
   onQuery(listener: () => void): void {
     this.#queryListeners.push(listener);
-  }
-
-  onCommit(listener: () => void): void {
-    this.#commitListeners.push(listener);
   }
 
   onEnd(listener: () => void): void {
@@ -110,6 +103,7 @@ export class TrackedTransaction implements Transaction {
       return;
     }
     for (const listener of this.#queryListeners) listener();
+    this.commitGuard.onQuery();
     this.#queries += 1;
   }
 
@@ -120,19 +114,16 @@ export class TrackedTransaction implements Transaction {
 
   /** Call it just before the commit. If it returns an error, roll back instead, and fail with that error. */
   refuseCommit(): Error | undefined {
-    try {
-      if (this.isOpen) for (const listener of this.#commitListeners) listener();
-      return undefined;
-    } catch (error) {
-      this.#wasRefused = true;
-      return error as Error;
-    }
+    const refusal = this.isOpen ? this.commitGuard.refusal() : undefined;
+    this.#wasRefused ||= refusal !== undefined;
+    return refusal;
   }
 
   /** May be called more than once. */
   end(): void {
     const listeners = this.#endListeners ?? [];
     this.#endListeners = undefined;
+    this.commitGuard.clear();
     for (const listener of listeners) listener();
   }
 }

@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { CommitGuard } from '../../../lib/engine/calls/transactions/commit-guard.js';
 import type {
   Transaction,
   TransactionFinder,
@@ -10,8 +11,8 @@ export class FakeTransaction implements Transaction {
   queries = 0;
   mayHaveUncountedWrites = false;
   isOpen = true;
+  readonly commitGuard = new CommitGuard(this);
   readonly #queryListeners: (() => void)[] = [];
-  readonly #commitListeners: (() => void)[] = [];
   readonly #endListeners: (() => void)[] = [];
 
   constructor(private readonly level: 'read committed' | 'snapshot' = 'read committed') {}
@@ -24,10 +25,6 @@ export class FakeTransaction implements Transaction {
     this.#queryListeners.push(listener);
   }
 
-  onCommit(listener: () => void): void {
-    this.#commitListeners.push(listener);
-  }
-
   onEnd(listener: () => void): void {
     this.#endListeners.push(listener);
   }
@@ -35,16 +32,15 @@ export class FakeTransaction implements Transaction {
   /** Throws if a lock refuses the query, which then does not count. */
   query(): void {
     for (const listener of this.#queryListeners) listener();
+    this.commitGuard.onQuery();
     this.queries += 1;
   }
 
   /** Ends the transaction. Throws if a lock refuses the commit. */
   commit(): void {
-    try {
-      for (const listener of this.#commitListeners) listener();
-    } finally {
-      this.end();
-    }
+    const refusal = this.commitGuard.refusal();
+    this.end();
+    if (refusal !== undefined) throw refusal;
   }
 
   end(): void {

@@ -1,6 +1,5 @@
 // Which transactions may not commit, because a lock under which they have run is lost.
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { CommitGuard } from '../../../lib/engine/calls/transactions/commit-guard.js';
 import type { AcquireOptions } from '../../../lib/engine/lock-engine.js';
 import { runInScope } from '../../../lib/engine/scope/async-scope.js';
 import { READERS } from '../../../lib/engine/store/permits.js';
@@ -22,7 +21,6 @@ beforeEach(() => {
   finder = new FakeFinder();
   one = testEngine({ transactionFinder: finder, otherSpellingsOf: lowerCaseOf });
   tx = new FakeTransaction();
-  CommitGuard.of(tx);
 });
 
 const query = (): void => tx.query();

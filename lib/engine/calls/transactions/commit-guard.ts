@@ -41,46 +41,47 @@ export function commitTermsOf(options: AcquireOptions): CommitTerms | undefined 
 /**
  * Refuses the commit of one transaction if a lock has been lost under which it ran a query. Another holder may have
  * written since. It does not matter whether the transaction is inside the lock or around it.
+ *
+ * A lock around a transaction never learns of it. So the transaction owns its guard, and calls it.
  */
 export class CommitGuard {
-  static readonly #guards = new WeakMap<Transaction, CommitGuard>();
+  readonly #locks = new Set<Pick<HeldLock, 'loss'>>();
+  /** Performance: the next query under the same call does not look at each key again. */
+  #lastAdded: readonly LockHandle[] = [];
 
-  readonly #locks = new Set<HeldLock>();
-  /** Performance: a query does not look at each key of these locks again. */
-  readonly #seen = new WeakSet<LockHandle>();
+  constructor(private readonly transaction: Pick<Transaction, 'queries' | 'mayHaveUncountedWrites'>) {}
 
-  /** The first call has to come before the transaction's first query. */
-  static of(transaction: Transaction): CommitGuard {
-    return this.#guards.getOrInsertComputed(transaction, () => new CommitGuard(transaction));
-  }
-
-  private constructor(transaction: Transaction) {
-    transaction.onQuery(() => this.#addAll(this.#newLocksInScope()));
-    transaction.onCommit(() => {
-      // The queries may have been uncounted, or sent from another async context.
-      const unseen = this.#newLocksInScope();
-      if (unseen.length > 0 && (transaction.queries > 0 || transaction.mayHaveUncountedWrites)) this.#addAll(unseen);
-      this.#check();
-    });
-  }
-
-  add(lock: HeldLock): void {
+  add(lock: Pick<HeldLock, 'loss'>): void {
     this.#locks.add(lock);
   }
 
-  #newLocksInScope(): LockHandle[] {
-    return guardedLocksInScope().filter((lock) => !this.#seen.has(lock));
+  /** Call it in the query's async context. */
+  onQuery(): void {
+    this.#addAll(guardedLocksInScope());
+  }
+
+  /** Call it just before the commit. If it returns an error, roll back instead, and fail with that error. */
+  refusal(): LockLostError | undefined {
+    const { transaction } = this;
+    // The queries may have been uncounted, or sent from another async context.
+    const around = guardedLocksInScope();
+    if (around.length > 0 && (transaction.queries > 0 || transaction.mayHaveUncountedWrites)) this.#addAll(around);
+
+    for (const { loss } of this.#locks) if (loss !== undefined && !isPlannedEnd(loss)) return refusalFor(loss);
+    return undefined;
+  }
+
+  /** Performance: an ended transaction can outlive its locks, and must not keep them in memory. */
+  clear(): void {
+    this.#locks.clear();
+    this.#lastAdded = [];
   }
 
   #addAll(handles: readonly LockHandle[]): void {
-    for (const handle of handles) {
-      this.#seen.add(handle);
+    for (const handle of handles.filter((each, index) => each !== this.#lastAdded[index])) {
       for (const { lock, permits } of handle.claims) if (permits === EXCLUSIVE) this.add(lock);
     }
-  }
-
-  #check(): void {
-    for (const { loss } of this.#locks) if (loss !== undefined && !isPlannedEnd(loss)) throw refusalFor(loss);
+    this.#lastAdded = handles;
   }
 }
 

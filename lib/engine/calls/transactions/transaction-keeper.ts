@@ -5,7 +5,7 @@ import type { ManualHolder } from '../../scope/manual-holder.js';
 import { EXCLUSIVE } from '../../store/permits.js';
 import type { AcquireOptions } from '../acquire-options.interface.js';
 import type { CallTransactions } from './call-transactions.js';
-import { CommitGuard, guardsCommits } from './commit-guard.js';
+import { guardsCommits } from './commit-guard.js';
 import { WorkWatch, type Work } from './work-watch.js';
 
 interface KeptKey {
@@ -127,7 +127,7 @@ export class TransactionKeeper {
         for (const [transaction, work] of works) this.#locksOf(transaction).works.remove(work);
 
         const uses = new Map(works.entries().filter(([each, work]) => this.#locksOf(each).works.hasUsed(work)));
-        if (guardsCommits(call.options)) for (const each of uses.keys()) CommitGuard.of(each).add(claim.lock);
+        if (guardsCommits(call.options)) for (const each of uses.keys()) each.commitGuard.add(claim.lock);
         if (!claim.lock.isHeld) return;
 
         this.#keep(claim, uses);

@@ -15,17 +15,14 @@ export interface TransactionTraits {
 export class SimulatedTransaction implements Transaction {
   queries = 0;
   isOpen = true;
+  readonly commitGuard = new CommitGuard(this);
   readonly #queryListeners: (() => void)[] = [];
-  readonly #commitListeners: (() => void)[] = [];
   readonly #endListeners: (() => void)[] = [];
 
   constructor(
     readonly name: string,
     readonly traits: TransactionTraits,
-  ) {
-    // The hooks in database libraries do the same when a transaction begins.
-    CommitGuard.of(this);
-  }
+  ) {}
 
   get mayHaveUncountedWrites(): boolean {
     return this.traits.mayHaveUncountedWrites;
@@ -44,10 +41,6 @@ export class SimulatedTransaction implements Transaction {
     this.#queryListeners.push(listener);
   }
 
-  onCommit(listener: () => void): void {
-    this.#commitListeners.push(listener);
-  }
-
   onEnd(listener: () => void): void {
     this.#endListeners.push(listener);
   }
@@ -55,16 +48,15 @@ export class SimulatedTransaction implements Transaction {
   /** Throws if a listener refuses the query, which then does not count. */
   query(): void {
     for (const listener of this.#queryListeners) listener();
+    this.commitGuard.onQuery();
     this.queries += 1;
   }
 
   /** Ends the transaction. Throws if a lock refuses the commit. */
   commit(): void {
-    try {
-      for (const listener of this.#commitListeners) listener();
-    } finally {
-      this.end();
-    }
+    const refusal = this.commitGuard.refusal();
+    this.end();
+    if (refusal !== undefined) throw refusal;
   }
 
   end(): void {

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
 import type { AcquireOutcome } from '../../../../lib/engine/store/lock-store.interface.js';
+import { CancellationToken } from '../../../../lib/engine/util/cancellation-token.js';
 import { broken, silence, type Rule } from '../../../support/tapped-store.js';
 import { testEngine, type TestEngine } from '../../../support/test-engine.js';
 import { watch } from '../../../support/watch.js';
@@ -84,6 +85,8 @@ describe('backendWait', () => {
     await world.occupy();
     become('fails');
     const waiter = watch(world.acquire('a', { wait: 10_000 }));
+    const hangUp = new CancellationToken();
+    const leaving = watch(world.acquire('a', { wait: 10_000, signal: new CancellationToken(hangUp) }));
     await world.clock.advance(1_000);
 
     // A grace period holds the next attempt back.
@@ -91,8 +94,10 @@ describe('backendWait', () => {
     world.store.givesUp = false;
     for (const method of ['acquire', 'acquireOrQueue'] as const)
       world.store.intercept(method, (_, run) => graceEnds.then(run));
-    await world.clock.advance(8_100);
-    expect(waiter.state).toBe('pending');
+    await world.clock.advance(1_200);
+    hangUp.cancel(new Error('The client has left.'));
+    await world.clock.advance(6_900);
+    expect([waiter.state, leaving.error]).toEqual(['pending', hangUp.reason]);
     await world.clock.advance(1_000);
     expect(waiter.error?.code).toBe('LOCK_NOT_ACQUIRED');
   });
