@@ -20,6 +20,7 @@ const ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
   readClock: [''],
   refuseIfQuarantined: [ANY],
   refuseOnReplica: [ANY, ANY],
+  refuseSetOnReplica: [ANY],
 };
 
 const fragments = await readFragments();
