@@ -45,7 +45,7 @@ async function run(args: readonly string[]): Promise<Report> {
     return await execute(invocation, target);
   } catch (error) {
     const isUsage = error instanceof UsageError || error instanceof LockKeyError;
-    const text = error instanceof Error ? fullMessageOf(error) : String(error);
+    const text = Error.isError(error) ? fullMessageOf(error) : String(error);
     const withFlags = FLAG_ADVICE.reduce((rest, [advice, flag]) => rest.replaceAll(advice, flag), text);
     const message = withoutPasswords(withFlags, target);
     return { exitCode: isUsage ? EXIT.usage : EXIT.failed, json: { error: message }, lines: [], notes: [message] };

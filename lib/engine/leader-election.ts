@@ -175,5 +175,5 @@ export class LeaderElection {
 /** Returns a message that stays the same when a failure repeats. A lock error's own message includes the wait time. */
 function stableMessageOf(error: unknown): string {
   const { cause, message } = error as Error;
-  return cause instanceof Error ? cause.message : message;
+  return Error.isError(cause) ? cause.message : message;
 }

@@ -84,6 +84,6 @@ const REFUSALS: RemedyTable = [
 /** The remedy for an error of a server, as whole sentences. Undefined if the error has none, or names its own. */
 export function remedyFor(error: unknown, table = REFUSALS): string | undefined {
   const kind = kindOf(error);
-  const text = error instanceof Error ? fullMessageOf(error) : String(error);
+  const text = Error.isError(error) ? fullMessageOf(error) : String(error);
   return table.find(([cause]) => (typeof cause === 'string' ? cause === kind : cause.test(text)))?.[1];
 }

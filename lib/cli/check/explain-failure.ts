@@ -105,6 +105,6 @@ export function remedyForState(error: unknown): string | undefined {
 export function reasonOf(error: unknown): string {
   if (error instanceof ConnectionDown && error.cause !== undefined) return reasonOf(error.cause);
 
-  const text = error instanceof Error ? quoted(error) : String(error);
+  const text = Error.isError(error) ? quoted(error) : String(error);
   return text.replace(`; ${SERVERNAME_ADVICE}`, '').trim();
 }

@@ -99,6 +99,6 @@ function isRedirection(error: unknown): boolean {
 }
 
 function replyIn(error: unknown): string {
-  if (!(error instanceof Error)) return '';
+  if (!Error.isError(error)) return '';
   return isReply(error) ? error.message : replyIn(error.cause);
 }

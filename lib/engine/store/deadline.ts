@@ -24,7 +24,7 @@ export function timeoutFailure(message: string): StoreFailure {
 export function asStoreFailure(error: unknown): StoreFailure {
   if (error instanceof StoreFailure) return error;
 
-  const message = error instanceof Error ? error.message : String(error);
+  const message = Error.isError(error) ? error.message : String(error);
   return new StoreFailure(message, { transient: false, applied: 'unknown', cause: error });
 }
 

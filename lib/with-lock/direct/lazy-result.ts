@@ -200,7 +200,7 @@ class EarlyRequest {
     call: DirectCall,
     private readonly asCaller: AsCaller,
   ) {
-    this.#unused = (async () => acquireForDirectCall(call))();
+    this.#unused = Promise.try(acquireForDirectCall, call);
     ignoreFailure(this.#unused);
   }
 

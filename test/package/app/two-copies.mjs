@@ -18,8 +18,7 @@ const settings = {
   defaults: { backendWait: 60_000 },
 };
 
-const COPIES =
-  /2 copies of nestjs-redis-lock are loaded \(\S+\/dist\/(esm|cjs)\/\S+, \S+\/dist\/(?!\1)(esm|cjs)\/\S+\)/u;
+const COPIES = /npm ls nestjs-redis-lock shows one copy/u;
 
 /** Calls a method locked by the `decorating` copy of the package, in an app whose modules come from `serving`. */
 async function order(serving, isMadeByNest) {
