@@ -23,7 +23,10 @@ export interface RecordView {
   readonly redisNow: number;
   /** How far this replica's clock is ahead of the Redis clock. Negative if it is behind. */
   readonly clockSkewMs: number;
-  /** Redis has lost no write of the record since this time, on this replica's clock. Absent if it never loses any. */
+  /**
+   * The time since which Redis has lost no write to the record, on this replica's clock. A restart or failover may have
+   * lost earlier writes. Absent or `-Infinity` if the store never loses writes.
+   */
   readonly intactSince?: number | undefined;
   /** The ticks that this process reported locally but could not record, because Redis was unavailable. */
   readonly reportedHere?: TickRange | undefined;

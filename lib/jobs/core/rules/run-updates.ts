@@ -140,7 +140,10 @@ export function restoreStart(view: RecordView, started: JobRecord | undefined, r
   return hasLostData(view, started) ? restoreAfterDataLoss(view, started) : restoreAfterRemoval(view, started, repeats);
 }
 
-/** A data loss lowers the record's version, but a removal does not. */
+/**
+ * True if Redis has lost data since the run wrote `started`. The record then has a lower version than `started`, which
+ * does not happen if the job was merely removed.
+ */
 export function hasLostData({ record }: RecordView, started: JobRecord): boolean {
   return record.version < started.version;
 }
@@ -157,7 +160,7 @@ function restoreAfterDataLoss({ record, redisNow }: RecordView, started: RecordW
   if ((record.run?.startedAt ?? -Infinity) >= run.startedAt) return record;
 
   // If a later tick has fallen due, it may already have been recorded or reported. The old record would make that tick
-  // look unhandled again, so restore only the run, and the list that keeps its tick from starting again.
+  // look unhandled again. So restore only the run, and `begun`, which keeps the run's own tick from starting again.
   const hasLaterTick = (record.watermark ?? -Infinity) > watermark || next <= redisNow;
   if (!hasLaterTick) return { ...started, version: record.version };
 

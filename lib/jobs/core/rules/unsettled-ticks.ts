@@ -1,8 +1,9 @@
-// A job's *unsettled* ticks are those for which the dashboard offers "Run again". That action settles only its own
-// tick. Any other run settles them all.
+// A job's *unsettled* ticks were missed, have failed or were interrupted. The dashboard offers "Run again" for each.
+// That action clears only the tick that it runs. Any other run clears them all.
 //
-// A record has room for one run, and a run hides an earlier missed tick. So "Run again" saves the other ticks as
-// receipts that name its run. They only count while that run is the last one, so no other writer has to clear them.
+// A record stores only the last run, and a new run hides an earlier missed tick. So "Run again" saves the other
+// unsettled ticks as receipts (see receipts.ts) that contain the new run's ID. These receipts only count while that run
+// is the job's last run, so no other writer has to delete them.
 import type { JobRun } from '../../../interfaces/job.interface.js';
 import type { UnsettledTick } from './job-health.js';
 import { UNSETTLED } from './receipts.js';
@@ -20,7 +21,10 @@ export function unsettledTicksOf(record: JobRecord): UnsettledTick[] {
   return [...states].map(([due, state]) => ({ due, state })).sort((one, other) => one.due - other.due);
 }
 
-/** Saves the unsettled ticks that `run` is not for. Call this before `run` replaces the record's last run. */
+/**
+ * Saves all unsettled ticks as receipts, except the tick that `run` repeats. Call this before `run` replaces the
+ * record's last run.
+ */
 export function saveOtherTicks(record: JobRecord, run: JobRun): JobRecord {
   const others = unsettledTicksOf(record).filter(({ due }) => due !== run.due);
   const saved = others.map(({ due, state }) => `${prefixOf(run)}${state} ${due}`);
@@ -37,7 +41,7 @@ function savedTicksOf(record: JobRecord): UnsettledTick[] {
     .filter((receipt) => receipt.startsWith(prefix))
     .flatMap((receipt) => {
       const [, state, due] = /^(missed|failed|interrupted) (-?\d{1,15})$/u.exec(receipt.slice(prefix.length)) ?? [];
-      // A run that was taken for interrupted may record its success late.
+      // A run that was recorded as interrupted may still be alive, and record its success after its tick was saved.
       const isUnsettled = state !== undefined && !hasSucceeded(record, Number(due));
       return isUnsettled ? [{ due: Number(due), state: state as UnsettledTick['state'] }] : [];
     });
