@@ -94,7 +94,8 @@ function checkSizes(args: readonly string[]): void {
 
 /** The errors of `parseArgs()` repeat the wrong argument, which may be a password. These name its position instead. */
 function checkOptions(args: readonly string[]): void {
-  // Performance: `parseArgs()` splits `-abc` into one option for each letter, in quadratic time. The first is enough.
+  // Performance: `parseArgs()` splits `-abc` into `-a -b -c`, which takes quadratic time for a long argument. This
+  // check only needs the first letter, so cut off the rest.
   const shortened = args.map((arg) => (/^-[^-]/u.test(arg) ? arg.slice(0, 2) : arg));
   const { tokens } = parseArgs({ args: shortened, options: OPTIONS, strict: false, tokens: true });
   const seen = new Set<string>();

@@ -9,7 +9,10 @@ const NO_SERVER_IN_FILE = 'The .env file in this folder was read, but names no s
 /** The environment from which the command takes its server. */
 export interface Environment {
   readonly variables: NodeJS.ProcessEnv;
-  /** What the file contributes. The operator has to know, because its server may be production. */
+  /**
+   * Messages that say which settings came from the `.env` file. The operator has to know, because that file may point
+   * to a production server.
+   */
   readonly notes: readonly string[];
 }
 

@@ -151,7 +151,10 @@ function checkQuery(server: RedisOptions, source: string): void {
   );
 }
 
-/** The module refuses such a URL too. The command would report on other locks than those that the URL names. */
+/**
+ * Refuses a URL with a part that would be ignored, such as a database number on a Cluster. The CLI would otherwise show
+ * other locks than the operator asked for. The module refuses such a URL too.
+ */
 function checkLocation(connection: unknown, endpoint: Endpoint, source: string): void {
   const part = findIgnoredPart(connection, endpoint);
   if (part === undefined) return;

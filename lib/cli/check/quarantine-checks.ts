@@ -28,7 +28,9 @@ export async function readMember(probe: Probe): Promise<MemberFacts> {
   const marker = markerOf(probe.server.space);
   const shortens = false;
 
-  // An app does this when it connects. If none has yet, the server would seem ready, and the next one be restarted.
+  // A server that has restarted from a snapshot must be quarantined. An app arranges that when it connects, by deleting
+  // the server's marker. If no app has connected yet, this check would report the server as ready, and the operator
+  // might restart the next one too early. So delete the marker here too.
   await probe.run(DROP_RESTORED_MARKER, [marker]).catch(() => undefined);
 
   const [stored, state] = await Promise.all([

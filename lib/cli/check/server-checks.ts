@@ -76,7 +76,10 @@ export async function checkRoundTrip(probe: Probe): Promise<Finding> {
   return warning('round trip', `${message} Each lock takes two commands.`, remedy);
 }
 
-/** Asks in a script, as the module does. */
+/**
+ * Checks that the module can notice a restart, for which it needs the server's run ID. Calls `INFO` from a Lua script,
+ * because that is how the module reads it.
+ */
 export async function checkRestarts(probe: Probe): Promise<Finding> {
   const info = await probe.sendOptional((client) => client.eval(INFO_SERVER, 1, ...probe.keys('trial')));
   const isIdentified = Object.values(SERVER_FIELDS).every((name) => fieldOf(info, name) !== undefined);
