@@ -2,7 +2,7 @@ import type { LockEngine } from '../engine/lock-engine.js';
 import { ListCache } from './list-cache.js';
 import { rowOf, type LockRow } from './lock-table.js';
 
-/** What the callers of all processes have reported. */
+/** The keys on which callers have given up waiting, across all processes. */
 export interface Contention {
   /** The keys of the locks that may be stuck. */
   readonly stuck: readonly string[];
@@ -23,10 +23,13 @@ export interface ContendedLocks extends Contention {
 
 const MAX_GIVEN_UP = 3;
 
-/** The table has no room for more. */
+/** The most keys with waiting callers that are read. The page's table cannot show more rows. */
 const MAX_WAITED_KEYS = 500;
 
-/** Reads the locks that an operator must not miss. It finds them without a scan, which may be cut short or be slow. */
+/**
+ * Reads the locks that may be stuck, or that callers in this process wait for. It reads them by key, because a scan of
+ * all locks may be slow, or may reach its limit before it finds them.
+ */
 export class ContentionCache extends ListCache<ContendedLocks> {
   constructor(private readonly engine: LockEngine) {
     super({ stuck: [], givenUp: [], rows: [] });

@@ -18,7 +18,10 @@ export interface ListReport {
   readonly restMs: number;
 }
 
-/** A list that takes many reads of Redis. It is only made when a page polls, and all open pages share it for a while. */
+/**
+ * Caches a list that takes many Redis reads to build. The list is only built when a page polls, and all open pages
+ * share it for a while.
+ */
 export abstract class ListCache<Found extends object> {
   #last: Promise<Found & ListReport> | undefined;
   #cachedUntil = 0;

@@ -1,11 +1,12 @@
-// The filter of the page. The server applies it to all rows, and the browser to a list that it cannot refresh.
+// The page's text filter. Normally the server applies it to all rows. If a list cannot be refreshed, the browser
+// applies it to the rows that it already has.
 import type { JobRow } from './job-table.js';
 import type { LockRow } from './lock-table.js';
 
 export interface Filter {
-  /** As the operator has typed or pasted it. */
+  /** The search text, exactly as the operator typed or pasted it. */
   readonly text: string;
-  /** The prefix that keys have in Redis, and not on the page. */
+  /** The prefix of the keys in Redis. The page shows keys without it, but a pasted key may include it. */
   readonly keyPrefix: string | undefined;
 }
 
@@ -22,14 +23,14 @@ export function findRows<Row extends LockRow>(rows: readonly Row[], filter: Filt
 }
 
 /**
- * Finds jobs with the text in the name or the status, or in the state, error, host or pid of the last run. "missed"
- * and "failed" find those with such a tick.
+ * Finds jobs with the text in the name or the status, or in the state, error, host or pid of the last run. The text
+ * "missed" or "failed" also finds jobs that have an earlier tick in that state.
  */
 export function findJobs(rows: readonly JobRow[], filter: Filter): readonly JobRow[] {
   const matches = matcherOf(filter);
 
   return rows.filter(({ name, status, unsettledTicks, lastRun }) => {
-    // During a deploy, the browser may have rows from a replica on 0.10.0, which lack these ticks.
+    // During a deploy, the browser may have rows from a replica on version 0.10.0, which have no `unsettledTicks`.
     const ofTicks = (unsettledTicks as JobRow['unsettledTicks'] | undefined)?.map(({ state }) => state) ?? [];
     const ofRun = [lastRun?.state, lastRun?.error, lastRun?.replica?.host, lastRun?.replica?.pid];
     return matches(name, [status, ...ofTicks, ...ofRun]);

@@ -68,7 +68,10 @@ const releaseAction = (lock: ShownLock): Action<ForceReleaseOutcome> => ({
   },
 });
 
-/** Redis keeps no history of runs, so the operator learns beforehand what will no longer be offered. */
+/**
+ * Warns that the next run removes the job's failed and missed ticks from the page. Redis keeps no history of runs, so
+ * the operator can no longer use "Run again" for those ticks afterwards.
+ */
 function warnOfLostTicks(job: JobRow): string[] {
   if (ticksToRepeat(job).length === 0) return [];
   return ['A scheduled run, a catch-up or "Run now" clears the failed and missed ticks from this page.'];

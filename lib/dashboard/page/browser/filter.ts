@@ -11,7 +11,7 @@ export const filterText = (): string => input()?.value ?? '';
 
 export const isFiltered = (): boolean => filterText().trim() !== '';
 
-/** Without `text`, restores the filter from before a reload. */
+/** Sets the filter, and saves it for this tab. Without `text`, restores the saved filter, as after a reload. */
 export function setFilter(text = withStorage((storage) => storage.getItem(STORAGE_KEY)) ?? ''): void {
   const element = input();
   if (element !== null && element.value !== text) element.value = text;
@@ -27,7 +27,10 @@ function withStorage<T>(use: (storage: Storage) => T): T | undefined {
   }
 }
 
-/** Applies the filter to the lists that the server could not refresh. They may lack rows that match it. */
+/**
+ * Normally the server filters the lists. If it has failed or is late, this filters the rows of the last response
+ * instead. An earlier filter may have removed rows from that response, so the result may be incomplete.
+ */
 export function withFilter(seen: Seen): Seen {
   const filter = { text: filterText(), keyPrefix: seen.location?.keyPrefix };
   const isOld = (problem: string | undefined): boolean => (problem ?? failure) !== undefined || isResponseLate;

@@ -57,7 +57,7 @@ function findGiveUps({ contention: { givenUp } }: Seen): Line[] {
   return [[`Callers gave up waiting, most recently at ${clock(last.at)}: `, ...linkToRows(keys)]];
 }
 
-/** Keys often differ only at their ends, so they are not cut off like other names. */
+/** Links each key to its row. Keys are shown in full, because they often differ only in their last characters. */
 function linkToRows(keys: readonly string[]): Content[] {
   const makeLink = (key: string): Element =>
     make('a.key', { href: '#locks-title', 'data-key': key, 'data-find': key, dir: 'auto' }, visible(key));

@@ -78,7 +78,7 @@ const MEANINGS: Record<string, string> = {
   'job interrupted': 'A job run was interrupted',
   'job missed down': 'Missed ticks: no replica ran them',
   'job missed paused': 'Missed tick: the job was paused',
-  // The process may have failed to find out that it was a pause.
+  // The text does not blame a previous run, because the job may have been paused without the process finding out.
   'job missed overlap': "Missed tick: the job's lock was already held",
   'job missed backend': 'Missed tick: Redis did not work',
   'job missed late': 'Missed tick: the scheduler called the job too late',

@@ -32,10 +32,13 @@ const STATUSES: Record<JobRow['status'], string> = {
 
 const isRunning = ({ lastRun }: JobRow): boolean => lastRun?.state === 'running';
 
-/** A run that has cost a tick probably hangs. */
+/** True if the job is still running, and a later tick is already overdue or missed. Such a run probably hangs. */
 const isRunInTheWay = (job: JobRow): boolean => isRunning(job) && (job.overdueMs > 0 || job.missedTick !== null);
 
-/** The ticks that "Run again" offers. During a deploy, a replica on 0.10.0 may respond without them. */
+/**
+ * The ticks that "Run again" offers. During a deploy, the row may come from a replica on version 0.10.0, which does not
+ * send `unsettledTicks`.
+ */
 export const ticksToRepeat = ({ unsettledTicks = [] }: Partial<JobRow>): JobRow['unsettledTicks'] => unsettledTicks;
 
 export const TICK_LABELS = { missed: 'Missed tick: ', failed: 'Failed tick: ', interrupted: 'Interrupted tick: ' };
@@ -71,7 +74,8 @@ function describeLastRun(job: JobRow, now: number): Element[] {
 
   const { startedAt, state, durationMs, attempt, replica } = job.lastRun;
   const parts = [`${duration(Math.max(0, now - startedAt))} ago`];
-  // The badge may say "Failed" for an earlier tick, which must not look like the outcome of this run.
+  // If an earlier tick has failed, the job's badge may say "Failed" although its last run succeeded. So say "succeeded
+  // in" instead of "took".
   const verb = state === 'succeeded' && ticksToRepeat(job).length > 0 ? 'succeeded in' : 'took';
   if (durationMs !== null && !isRunning(job)) parts.push(`${verb} ${duration(durationMs)}`);
   if (attempt > 1) parts.push(`attempt ${attempt}`);

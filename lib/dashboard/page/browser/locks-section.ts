@@ -55,7 +55,10 @@ export function heldOf({ heldMs, isHeldLonger }: ShownLock): string {
   return heldMs === 0 ? 'an unknown time' : `over ${duration(heldMs)}`;
 }
 
-/** Redis only knows which processes wait, and each has at least one caller. This process also knows its own callers. */
+/**
+ * Describes who waits for the lock. The process that serves the page knows how many of its own callers wait. Redis only
+ * knows how many other processes wait, so each of those counts as at least one caller.
+ */
 function describeQueue({ waitingProcesses, waitingHere, isOutsideQueue, knowsAllWaiters }: ShownLock): Element[] {
   const others = Math.max(0, waitingProcesses - (isOutsideQueue ? 0 : 1));
   if (waitingHere + others === 0) return [make('span', knowsAllWaiters ? 'nobody' : 'unknown')];

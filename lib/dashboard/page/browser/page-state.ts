@@ -8,7 +8,7 @@ interface Known<List> {
   readonly list?: List | undefined;
   /** Why there is no newer list. */
   readonly problem?: string;
-  /** Whether `list` only has those rows of an earlier response that match the filter. */
+  /** True if `list` could not be refreshed, so the browser has filtered the rows of an earlier response. */
   readonly isLeftover?: boolean;
 }
 

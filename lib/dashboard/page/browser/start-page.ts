@@ -33,9 +33,12 @@ async function poll(): Promise<void> {
   timer = window.setTimeout(() => void poll(), result.redis === undefined ? RETRY_MS : restMsOf(result));
 }
 
-/** A slow scan is cached for long, and must not delay the news of a stuck lock. */
+/**
+ * How long to wait before the next poll. The server caches a slow scan of all locks for a long time. Stuck locks should
+ * show up sooner, so poll as soon as either cache expires.
+ */
 function restMsOf({ redis, contention }: DashboardData): number {
-  // During a deploy, a replica on 0.10.0 may respond, whose `contention` is not cached.
+  // During a deploy, the response may come from a replica on version 0.10.0, which has no `contention.restMs`.
   return Math.min(redis.restMs, contention.restMs || RETRY_MS);
 }
 
@@ -65,7 +68,7 @@ function onClick({ target }: Event): void {
     ask(action, required(seen), (form) => void carryOut(action, form));
   }
 
-  // The link leads to the table, in which the filter leaves the lock's row.
+  // A link with `data-find` jumps to the lock table. Filter that table by the link's key, so that it shows the lock.
   const { find, fold } = target.dataset;
   if (find !== undefined) {
     setFilter(find);
