@@ -14,7 +14,7 @@ export function printable(message: string): string {
   return message.replace(UNSAFE_CHARACTERS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** An error's full message, to end a sentence with. A final dot, as in some errors of Redis, is removed. */
+/** Returns an error's full message for use inside a sentence. Some Redis errors end with a dot, which is removed. */
 export function quoted(error: Error): string {
   return (fullMessageOf(error) || error.name).replace(/\.$/u, '');
 }

@@ -1,14 +1,17 @@
 /*
- * Some frameworks send an error's message to clients, so it must not have a server's address. Node, ioredis, Redis and
- * proxies put addresses into their errors in many forms. So a message does not repeat them: it names the reason in
- * words from the table below. Operators still get the original text: see full-message.ts.
+ * Some frameworks send an error's message to clients, so our messages must not contain a server address. Node, ioredis,
+ * Redis and proxies put addresses into their errors in many forms. So our messages never quote those errors, and use a
+ * fixed phrase from the table below instead. Operators still get the original text: see full-message.ts.
  */
 import { CERTIFICATE_FAILURES, remedyFor, SERVERNAME_ADVICE, type RemedyTable } from './remedies.js';
 
 const byCode = (reasons: Readonly<Record<string, string>>): RemedyTable =>
   Object.entries(reasons).map(([code, reason]) => [new RegExp(`\\b${code}\\b`, 'u'), `${reason} (${code})`]);
 
-/** The first match counts. Codes come before words, which could also be part of a host name. */
+/**
+ * The first matching pattern wins. Error codes such as `ECONNREFUSED` come before plain words such as `TLS`, because a
+ * word could also be part of a host name.
+ */
 const REASONS: RemedyTable = [
   [/closed the connection before it was ready/u, 'the server closed the connection; it may expect TLS, or be full'],
   [
@@ -60,10 +63,10 @@ const REASONS: RemedyTable = [
   [/Connection is closed/u, 'the connection was closed'],
 ];
 
-/** Phrases that may be quoted, because all that varies in them is a database number or a command's name. */
+/** Phrases that are safe to copy from the original error: only a database number or a command name varies in them. */
 const SAFE_PHRASE = /\bthe server refuses database \d+|\bno permissions to run the '[a-z|]+' command/u;
 
-/** Says why a command or a connection has failed, without the error's free text. */
+/** Says why a command or a connection has failed, in words that cannot contain a server address. */
 export function publicReasonFor(error: unknown): string {
   const reasons = [SAFE_PHRASE.exec(String(error))?.[0], remedyFor(error, REASONS)];
   return reasons.filter((reason) => reason !== undefined).join(': ') || "see this error's cause";

@@ -40,7 +40,10 @@ export const LOCALHOST_IS_LOCAL = 'Locks on localhost do not exclude processes o
 /** The errors of a host name that has no address, or whose resolver does not reply. */
 export const LOOKUP_FAILURE = /\b(?:ENOTFOUND|EAI_AGAIN|DNS lookup)\b/u;
 
-/** The errors about TLS certificates. `untrusted` also matches the other two, so it has to come last in a table. */
+/**
+ * Patterns for TLS certificate errors. `untrusted` also matches the errors of the other two patterns, so it has to come
+ * after them in a `RemedyTable`.
+ */
 export const CERTIFICATE_FAILURES = {
   wrongName: /altnames/u,
   ofClient: /certificate required|bad certificate|unknown ca/iu,
