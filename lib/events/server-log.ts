@@ -27,7 +27,8 @@ const IN_CONNECTION =
 const SETUP_REMEDIES: RemedyTable = [
   ['database', 'Check the database number in the "connection" option, and that the user may run SELECT.'],
   [LOOKUP_FAILURE, 'Check the host name in the "connection" option, and that DNS works on this machine.'],
-  // The error itself advises `servername`. But the connection may also lead to the wrong server.
+  // If the certificate is for another host name, the error's message already suggests `servername`. So only add the
+  // other possible cause: the connection may point to the wrong server.
   [CERTIFICATE_FAILURES.wrongName, CHECK_SERVER],
   [CERTIFICATE_FAILURES.ofClient, `Pass a client certificate as tls.cert and tls.key ${IN_CONNECTION}.`],
   [CERTIFICATE_FAILURES.untrusted, `${IF_PRIVATE_CA} as tls.ca ${IN_CONNECTION}.`],
