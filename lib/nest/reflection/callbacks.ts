@@ -2,7 +2,7 @@
  * Recognises the methods that Nest calls outside of a request: lifecycle hooks, listeners, queue processors and
  * scheduled methods. If one of them returns an Observable, Nest never subscribes to it.
  *
- * The keys of the metadata are not part of any API.
+ * The metadata keys below are not public API of the packages that write them.
  */
 import { EVENT_HANDLER, GATEWAY, MESSAGE_KIND } from './nest-metadata.js';
 import { scheduleOf } from './schedule-metadata.js';
@@ -57,9 +57,10 @@ export function isProcessor(type: object, name: string | symbol, method: object)
 }
 
 /**
- * True for a *listener*: a method that Nest calls once for an event, and that nobody calls again if it fails. A queue
- * processor is one, because a job has no retry by default. Kafka does redeliver events, but only a call
- * shows which transport an `@EventPattern()` handler serves.
+ * True for a *listener*: a method that Nest calls once for an event, and that nobody calls again if it fails.
+ *
+ * A queue processor counts as a listener, because its jobs are not retried by default. So does every `@EventPattern()`
+ * handler. Kafka does redeliver events, but a handler's transport is not known until it is called.
  */
 export function isListener(type: object, name: string | symbol, method: object): boolean {
   if (isProcessor(type, name, method)) return true;

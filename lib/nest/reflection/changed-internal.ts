@@ -1,10 +1,10 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 
 /**
- * The error for code that misses an undocumented member of Nest, and would give a wrong result without it.
- * docs/design.md lists these internals.
+ * Creates the error to throw if a Nest package no longer has an undocumented member that this package relies on, and
+ * carrying on would give a wrong result. docs/design.md lists these internals.
  *
- * @param purpose - completes "nestjs-redis-lock needs it to".
+ * @param purpose - the end of the sentence "nestjs-redis-lock needs it to …".
  */
 export function changedInternalError(packageName: string, internal: string, purpose: string): RedisLockOptionsError {
   const message =

@@ -21,7 +21,7 @@ export function getCoreProvider<T>(modules: ModulesContainer, type: Type<T>): T 
   return (coreModuleOf(modules)?.providers.get(type)?.instance as T | null | undefined) ?? undefined;
 }
 
-/** A standalone app on Nest 10.0 has none. */
+/** Returns the app's `ApplicationConfig`, or `undefined` for a standalone app on Nest 10.0, which has none. */
 export function configOf(modules: ModulesContainer): ApplicationConfig | undefined {
   return getCoreProvider(modules, ApplicationConfig);
 }

@@ -1,7 +1,7 @@
 /*
- * Reads the metadata that Nest's decorators write on classes and methods. The keys of `@nestjs/common` are imported.
- * Those of the optional packages are copied, because an app may lack them. test/app/nest/internals.spec.ts compares the
- * copies with the originals.
+ * Reads the metadata that Nest's decorators write on classes and methods. The metadata keys of `@nestjs/common` are
+ * imported. The keys of optional packages, such as `@nestjs/microservices`, are copied here, because an app may not
+ * have those packages. test/app/nest/internals.spec.ts compares the copies with the originals.
  */
 import {
   FILTER_CATCH_EXCEPTIONS,
@@ -16,7 +16,7 @@ import {
 } from '@nestjs/common/constants.js';
 import { RouteParamtypes } from '@nestjs/common/enums/route-paramtypes.enum.js';
 
-// The kinds of parameters, as they appear in the keys of their metadata.
+// Nest stores a parameter's metadata under the key `<kind>:<index>`. These are the kinds, such as `0` for `@Req()`.
 export const REQUEST = String(RouteParamtypes.REQUEST);
 const RESPONSE = String(RouteParamtypes.RESPONSE);
 const NEXT = String(RouteParamtypes.NEXT);

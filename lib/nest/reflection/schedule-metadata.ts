@@ -62,7 +62,10 @@ export function scheduleOf(method: object): MethodSchedule | undefined {
   return { decorator: active.decorator, options, name } as MethodSchedule;
 }
 
-/** The method's other schedule decorators, which Nest ignores. Two of one kind leave no trace of the lower one. */
+/**
+ * Nest only uses one schedule decorator per method. Returns the method's other ones, which Nest ignores. Two decorators
+ * of the same kind cannot be detected, because the upper one overwrites the lower one's metadata.
+ */
 export function ignoredSchedulesOf(method: object): MethodSchedule['decorator'][] {
   const active = scheduleOf(method)?.decorator;
   return appliedTo(method).flatMap(({ decorator }) => (decorator === active ? [] : decorator));
@@ -73,16 +76,16 @@ function appliedTo(method: object): (typeof DECORATORS)[number][] {
 }
 
 /**
- * Returns the registry of each scheduler in the app. It is recognised by its methods, because a minified bundle has no
- * class names.
+ * Returns the `SchedulerRegistry` of each scheduler in the app. A registry is recognised by its methods, because a
+ * minified bundle has no class names.
  *
- * @throws {RedisLockOptionsError} when the app has a scheduler whose registry lacks those methods. Its ticks would
- *   count as manual calls, and run on every replica.
+ * @throws {RedisLockOptionsError} when the app has a scheduler whose registry lacks those methods. Without the
+ *   registry, scheduled calls would be mistaken for manual calls, and would run on every replica.
  */
 export function registriesOf(modules: ModulesContainer): readonly SchedulerRegistry[] {
   const providers = providersOf(modules);
   const hasScheduler = providers.some(({ token }) => token === OPTIONS_TOKEN);
-  // A test may have replaced the registry by a mock, which keeps the token.
+  // Check the provider's token instead of its class: a test may have replaced the registry with a mock.
   if (hasScheduler && !providers.some(({ token }) => hasMethods(token, REGISTRY_LISTS))) {
     throw changedInternalError('@nestjs/schedule', 'SchedulerRegistry', 'tell a tick from a manual call');
   }
@@ -92,7 +95,10 @@ export function registriesOf(modules: ModulesContainer): readonly SchedulerRegis
     .map(({ instance }) => instance as SchedulerRegistry);
 }
 
-/** False in a unit test or a web process, where a method with this decorator is only called by the app's own code. */
+/**
+ * True if the app has a scheduler that runs methods with this decorator. False, for example, in a unit test or a web
+ * process without `ScheduleModule`, where only the app's own code calls them.
+ */
 export function runsSchedules(modules: ModulesContainer, decorator: MethodSchedule['decorator']): boolean {
   return registriesOf(modules).length > 0 && !isSwitchedOff(modules, decorator);
 }

@@ -3,7 +3,10 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function';
 }
 
-/** True for an ordinary promise, whose work runs whether or not it is awaited. A subclass may start work in `then()`. */
+/**
+ * True for an ordinary promise, whose work runs whether or not it is awaited. False for a subclass that overrides
+ * `then()`, because it may only start its work there.
+ */
 export function isEager(value: unknown): value is Promise<unknown> {
   return isThenable(value) && value.then === Promise.prototype.then;
 }
