@@ -16,15 +16,15 @@ import { FIELDS, transactionsAmong, withTransaction } from './transactions-among
 const ADAPTERS: readonly Adapter[] = [NESTJS_CLS, ...LIBRARIES];
 
 /**
- * Finds the database transactions around the running code. It hooks each library whose client is a provider of one app,
- * or a field of a provider.
+ * Finds the database transactions that the running code is in. To see them, it hooks each database library whose client
+ * is one of the app's providers, or a field of a provider.
  */
 export class AppTransactions implements TransactionFinder {
-  /** Each returns the handle that its library has stored in the current async context. */
+  /** One function for each library that keeps its transaction in the async context. It returns the current handle. */
   #readers: readonly (() => unknown)[] = [];
   #hasLibraries = false;
   readonly #hooked = new WeakSet<object>();
-  /** The number of modules at the last search. A lazy module adds to it. */
+  /** The number of modules when the providers were last searched. Loading a lazy module raises it. */
   #moduleCount: number | undefined;
 
   /** @param options - with `acceptsMocks`, the `transaction` option may be any object, as in a unit test. */
@@ -51,8 +51,8 @@ export class AppTransactions implements TransactionFinder {
     const providers = controllersAndProvidersOf(this.modules).map(({ instance }): unknown => instance);
     for (const provider of new Set(providers)) this.#hookIn(provider);
 
-    // The provider of MikroORM's manager may be request-scoped or missing, but `MikroORM` and repositories have an
-    // `em`.
+    // MikroORM's `EntityManager` provider may be request-scoped or missing. So also look at each provider's `em` field,
+    // where `MikroORM` and the repositories keep the manager.
     const shared = new Set(providers.flatMap((provider) => [provider, fieldOf(provider, 'em')]));
     this.#readers = [...shared].flatMap((client) => {
       const adapter = adapterOfClient(client);
@@ -61,17 +61,17 @@ export class AppTransactions implements TransactionFinder {
     this.#moduleCount = this.modules.size;
   }
 
-  /** Hooks the clients that request-scoped providers will get, such as one for each tenant. */
+  /** Hooks the database clients of request-scoped providers as Nest creates them, such as one client per tenant. */
   #watchScopedProviders(): void {
     for (const wrapper of controllersAndProvidersOf(this.modules)) {
       if (wrapper.isDependencyTreeStatic()) continue;
 
-      // A request without a tenant may come first, so each instance is inspected.
+      // Inspect every instance, because the first one may have no client, as for a request without a tenant.
       watchLookups(wrapper, ({ instance, isResolved }) => isResolved === true && this.#hookIn(instance));
     }
   }
 
-  /** They include an outer transaction that REQUIRES_NEW has suspended. */
+  /** Returns the open transactions that the running code is in, including an outer one that REQUIRES_NEW suspended. */
   around(): readonly Transaction[] | undefined {
     this.#findLibrariesOfNewModules();
 
@@ -102,7 +102,10 @@ export class AppTransactions implements TransactionFinder {
     throw new RedisLockOptionsError({ option: 'transaction', value, remedy });
   }
 
-  /** A test may acquire locks without starting its app. */
+  /**
+   * Searches the providers again if modules were added since the last search. Also makes the first search if `onInit()`
+   * has not run, as in a test that acquires locks without starting its app.
+   */
   #findLibrariesOfNewModules(): void {
     if (this.#moduleCount !== this.modules.size) this.#findLibraries();
   }
@@ -122,21 +125,26 @@ export class AppTransactions implements TransactionFinder {
   }
 }
 
-/** Performance: the providers of each request are inspected. `null` means that no adapter knows the class. */
+/**
+ * Performance: caches each class's adapter, because request-scoped providers are inspected on every request. `null`
+ * means that no adapter knows the class.
+ */
 const adaptersByPrototype = new WeakMap<object, Adapter | null>();
 
 function adapterOfClient(value: unknown): Adapter | undefined {
   if (!isObjectOrFunction(value)) return undefined;
 
   const find = (): Adapter | null => ADAPTERS.find((adapter) => tryRead(() => adapter.isClient(value))) ?? null;
-  // The prototype says nothing about a Proxy, a function, or a client that is a plain object.
+  // Only cache by prototype for an instance of a class. The prototype does not identify a Proxy, a function, or a
+  // client that is a plain object with its own `transaction` method.
   const isOfClass = typeof value === 'object' && isInspectable(value) && !Object.hasOwn(value, 'transaction');
   const prototype = isOfClass ? Reflect.getPrototypeOf(value) : null;
   return (prototype === null ? find() : adaptersByPrototype.getOrInsertComputed(prototype, find)) ?? undefined;
 }
 
 /**
- * True for a library's object that is outside any transaction. Code that runs with and without one passes such objects.
+ * True for a library's object that is valid as the `transaction` option, although it is not in a transaction now. For
+ * example, a method that works both with and without a transaction may pass a plain `EntityManager`.
  */
 function isOfLibrary(handle: unknown): boolean {
   if (wasHandle(handle)) return true;

@@ -1,6 +1,7 @@
 /*
- * Marks the async context of a transaction's callback. A library's own context is not enough: most have none, and the
- * others forget the outer transaction while REQUIRES_NEW suspends it.
+ * Records in the async context which transaction a callback runs in, as in `db.transaction(callback)`. The libraries'
+ * own async contexts are not enough: most libraries have none, and the others forget the outer transaction while
+ * REQUIRES_NEW suspends it.
  */
 import { runWithMarker, type Scope, type ScopeMarker } from '../../engine/scope/async-scope.js';
 import type { ApplyTrap, Method } from '../reflection/replacement.js';
@@ -26,25 +27,28 @@ export interface CallbackCall {
   /** The object whose method was called. */
   readonly self: any;
   readonly args: readonly any[];
-  /** What `outerOf()` has returned. */
+  /** The transaction that was already open when the method was called, from `CallbackMethod.outerOf()`. */
   readonly outer: TrackedTransaction | undefined;
   /** Is called when the app's callback has settled, before the library commits or rolls back. */
   onCallbackEnd?: () => void;
-  /** Creates a transaction that ends when this call settles, for a handle that does not show its own end. */
+  /** Creates a transaction that ends when this call settles. For libraries whose handle does not reveal the end. */
   open(dialect?: unknown): TrackedTransaction;
-  /** Like `open()`, for a library whose queries cannot be counted. Such a transaction keeps each lock. */
+  /**
+   * Like `open()`, for a library whose queries cannot be counted. Any work may then have written to the transaction, so
+   * every lock that is acquired in it stays held until it ends.
+   */
   openUncounted(): TrackedTransaction;
 }
 
 /** Describes a library's method that runs a callback in a transaction. Each member may throw. */
 export interface CallbackMethod {
-  /** The transaction that the call is made on or in, which it may join or suspend. */
+  /** Returns the transaction that is already open when the method is called. The call may join or suspend it. */
   outerOf?(self: any): TrackedTransaction | undefined;
   /** Follows the transaction that the callback runs in. `given` is the callback's first argument. */
   follow(given: any, call: CallbackCall): TrackedTransaction | undefined;
 }
 
-/** Creates the hook for such a method. */
+/** Creates the hook for a library's method that runs a callback in a transaction. */
 export function runsCallback(library: CallbackMethod): ApplyTrap {
   return (method, self, args) => {
     const opening = new Opening();
@@ -75,7 +79,7 @@ export function runsCallback(library: CallbackMethod): ApplyTrap {
       const result = inner === undefined || inner === outer ? returned : checkBeforeCommit(inner, returned);
       return call.onCallbackEnd === undefined ? result : onSettled(result, call.onCallbackEnd);
     };
-    // A Proxy keeps the callback's name, which libraries use in their errors.
+    // Wrap the callback in a Proxy, which keeps its name. Libraries use that name in their errors.
     const marked = args.map((arg) =>
       typeof arg === 'function' ? new Proxy(arg as Method, { apply: runMarked }) : arg,
     );
@@ -87,8 +91,9 @@ export function runsCallback(library: CallbackMethod): ApplyTrap {
 
     try {
       const result = opening.run(() => Reflect.apply(method, self, marked));
-      // A call that joins a transaction may return the promise from the app's callback. The app may have handled its
-      // rejection already, and a derived promise would reject unhandled.
+      // If the call has joined an outer transaction, `result` may be the very promise that the app's callback returned,
+      // and the app may already have handled its rejection. So return it as it is: a promise derived from it would
+      // cause an unhandled rejection.
       return hasJoined ? result : onSettled(result, onEnd);
     } catch (error) {
       onEnd();
@@ -97,7 +102,7 @@ export function runsCallback(library: CallbackMethod): ApplyTrap {
   };
 }
 
-/** Fails the callback if a lock refuses the commit, so that the library rolls back. */
+/** Makes the callback fail if a lock that guards the transaction was lost, so that the library rolls back. */
 function checkBeforeCommit(transaction: TrackedTransaction, returned: unknown): unknown {
   const check = (value: unknown): unknown => {
     const refusal = transaction.refuseCommit();

@@ -7,22 +7,25 @@ import { fieldOf } from './inspection.js';
 import { hookObject, onSettled } from './method-hooks.js';
 import type { EndWatch, TrackedTransaction } from './tracked-transaction.js';
 
-/** A handle may be used for one transaction after another. This has its latest. */
+/** Each handle's latest transaction. A handle, such as a session, may be used for one transaction after another. */
 const latest = hiddenField<TrackedTransaction>();
 
 /** Creates the hook for one method of a handle. */
 export type HandleHook = (handle: any) => ApplyTrap;
 
-/** The hooks for a handle, by the names of its methods. The first of several is the innermost. */
+/** The hooks for a handle, by method name. If a method has several, each one wraps those before it in the list. */
 export type HandleHooks = Readonly<Record<string, HandleHook | readonly HandleHook[]>>;
 
-/** Runs no code of `value`, which may be anything. */
+/**
+ * Returns the open transaction that `value` is linked to, if any. Accepts any value, and runs none of its getters or
+ * Proxy traps.
+ */
 export function openTransactionOf(value: unknown): TrackedTransaction | undefined {
   const transaction = latest.get(value);
   return transaction?.isOpen === true ? transaction : undefined;
 }
 
-/** True if `value` stands for a transaction, or has ever done so. */
+/** True if `link()` has ever tied `value` to a transaction, even one that has ended. */
 export function wasHandle(value: unknown): boolean {
   return latest.get(value) !== undefined;
 }
@@ -42,13 +45,16 @@ export function link(handle: object, transaction: TrackedTransaction, hooks: Han
   return transaction;
 }
 
-/** For a method that sends a statement. If a lock refuses it, the method fails before anything is sent. */
+/**
+ * Creates the hook for a method that sends a statement, and counts that statement. If a lock does not allow the query
+ * (see `noteStatement()`), the method fails before anything is sent.
+ */
 export function sends(sqlOf: (first: unknown) => unknown = (sql) => sql): HandleHook {
   return (handle) => (method, self, args) => {
     try {
       openTransactionOf(handle)?.noteStatement(sqlOf(args[0]));
     } catch (error) {
-      // The library may only clean up after a rejection.
+      // If the method is async, reject instead of throwing. The library may not clean up after a synchronous error.
       const isAsync = types.isAsyncFunction(method) && !types.isGeneratorFunction(method);
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by our own check
       if (isAsync) return Promise.reject(error);
@@ -58,7 +64,10 @@ export function sends(sqlOf: (first: unknown) => unknown = (sql) => sql): Handle
   };
 }
 
-/** For a method that ends the transaction, even if it fails. `isOver` is asked when the call has settled. */
+/**
+ * Creates the hook for a method that ends the transaction, even if the method fails. Once the call has settled,
+ * `isOver` can return false to keep the transaction open.
+ */
 export function ends(isOver: (handle: any, error: unknown) => boolean = () => true): HandleHook {
   return (handle) => (method, self, args) => {
     const transaction = openTransactionOf(handle);
@@ -68,8 +77,9 @@ export function ends(isOver: (handle: any, error: unknown) => boolean = () => tr
 }
 
 /**
- * For a method that commits. If a lock refuses that, the method rolls back instead, and then fails. The rollback cannot
- * be left to the app, which may return its connection to the pool after a failed commit.
+ * Creates the hook for a method that commits. If a lock that guards the transaction was lost, the hook *refuses* the
+ * commit: it rolls back, and then rejects. The rollback cannot be left to the app, which may return its connection to
+ * the pool after a failed commit.
  *
  * @param isFinal - false for a call that must not be refused, such as one that only releases a savepoint.
  */
@@ -86,7 +96,10 @@ export function commits(
   };
 }
 
-/** For a method that rolls back. After a refused commit, the library's "no transaction" would hide the refusal. */
+/**
+ * The hook for a method that rolls back. A refused commit has already rolled back, so the app's own rollback may fail
+ * with an error such as "no transaction". That error is swallowed, because it would hide why the commit failed.
+ */
 export const rollsBack: HandleHook = (handle) => (method, self, args) => {
   const run = (): unknown => Reflect.apply(method, self, args);
   const transaction = latest.get(handle);
@@ -94,8 +107,9 @@ export const rollsBack: HandleHook = (handle) => (method, self, args) => {
 };
 
 /**
- * A database rolls a transaction back when its connection closes, and closes the connection after a timeout. The watch
- * listens to the socket, because an `error` listener on the connection would hide an unhandled error from the app.
+ * Ends the transaction when its connection closes. The database rolls the transaction back then, and may itself close
+ * the connection after a timeout. This listens to the socket, because an `error` listener on the connection would hide
+ * an unhandled error from the app.
  *
  * @param connection - a client of `pg`, or a connection of `mysql2`. Anything else is not watched.
  */

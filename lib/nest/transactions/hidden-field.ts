@@ -1,20 +1,25 @@
 import { isObjectOrFunction } from './inspection.js';
 
-/** A constructor that returns another object makes its subclass add the private fields to that object. */
+/**
+ * A base class whose constructor returns the object that it is given. Constructing a subclass then adds the subclass's
+ * private fields to that existing object.
+ */
 const Existing = function (object: object): object {
   return object;
 } as unknown as new (object: object) => object;
 
-/** A value for each object of a library, which neither the library nor the app can see. */
+/** Attaches a value to other libraries' objects, like a `WeakMap`. Neither the library nor the app can see it. */
 export interface HiddenField<T> {
-  /** Runs no code of `object`, which may be anything. */
+  /** Accepts any value, and runs none of its getters or Proxy traps. */
   get(object: unknown): T | undefined;
   set(object: object, value: T | undefined): void;
 }
 
 /**
- * Performance: libraries create an object for each transaction, and TypeORM one for each query. An entry in a `WeakMap`
- * for each of those adds 4 % to the CPU time of a query.
+ * Creates a `HiddenField`, which stores its value in a private field that it adds to each object.
+ *
+ * Performance: libraries create an object for each transaction, and TypeORM one for each query. A `WeakMap` entry for
+ * each of those would add 4 % to the CPU time of a query.
  */
 export function hiddenField<T>(): HiddenField<T> {
   return class Field extends Existing {

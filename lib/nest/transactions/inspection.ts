@@ -20,13 +20,17 @@ export function ownValueOf(object: object, name: string): unknown {
   return Object.hasOwn(object, name) ? Reflect.getOwnPropertyDescriptor(object, name)?.value : undefined;
 }
 
-/** An object with more fields is a table of data. */
+/** An object with more fields than this is assumed to be a lookup table, and is not searched for database clients. */
 const MAX_FIELDS = 1_000;
-/** Performance: listing the keys of such a table can take a quarter of a second, so it happens once. */
+/**
+ * The objects that have more than `MAX_FIELDS` fields. Performance: listing their keys can take 250 ms, so it is only
+ * done once.
+ */
 const tables = new WeakSet<object>();
 
 /**
- * The values of an object's own properties, except getters. A list, a buffer or a table has none that is of interest.
+ * Returns the values of an object's own properties, except getters. Returns nothing for a Proxy, an array, a buffer or
+ * an object with more than `MAX_FIELDS` fields.
  */
 export function valuesIn(value: unknown): unknown[] {
   if (!isInspectable(value) || Array.isArray(value) || ArrayBuffer.isView(value) || tables.has(value)) return [];
@@ -38,7 +42,7 @@ export function valuesIn(value: unknown): unknown[] {
   return [];
 }
 
-/** True if the object's class has all these methods. A test's stand-in that is an object literal has none. */
+/** True if the object's class has all these methods. Own properties do not count, so an object-literal mock fails. */
 export function inheritsMethods(object: object, names: readonly string[]): boolean {
   return !types.isProxy(object) && names.every((name) => inheritsMethod(object, name));
 }
@@ -50,8 +54,8 @@ function inheritsMethod(object: object, name: string): boolean {
 }
 
 /**
- * Returns `undefined` if `read` throws. A value may be a mock, or of an unrelated class with the same member names.
- * Neither may break the app.
+ * Returns `undefined` if `read` throws. Use it for values that only look like a library's objects: they may be mocks,
+ * or belong to an unrelated class with the same member names. An error from those must not break the app.
  */
 export function tryRead<T>(read: () => T): T | undefined {
   try {

@@ -43,8 +43,9 @@ export function onResult(listener: (value: any, self: any) => void): ApplyTrap {
 }
 
 /**
- * Calls `listener` when `result` has settled, with its error if it has failed. The caller has to get the returned
- * promise instead of `result`, because merely watching a promise would hide its unhandled rejection.
+ * Calls `listener` when `result` has settled, with the error if it has rejected. Pass the returned promise on to the
+ * app instead of `result`. Watching `result` marks it as handled, so only the returned promise can still report an
+ * unhandled rejection.
  */
 export function onSettled(result: unknown, listener: (error: unknown) => void): unknown {
   return onResolved(result, () => listener(undefined), listener);

@@ -1,12 +1,14 @@
 /*
- * Marks the code that opens a transaction by hand. There is no callback to wrap, so `enterWith()` marks the running
- * code and all that follows it.
+ * Tracks transactions that the app opens by hand, as with `await runner.startTransaction()`. There is no callback to
+ * wrap, so `enterWith()` puts a *mark* (a `Start`) into the async context of the calling code and all that follows it.
  *
  * Two steps leave a mark: the start itself, and the step before it, in which the app gets its connection or session. A
- * helper that awaits that first step only passes the first mark on to its caller.
+ * mark only reaches a function's caller if it is set before that function's first `await`. So if a helper awaits the
+ * connection and then starts the transaction, its caller only gets the first mark.
  *
- * A mark also reaches siblings (see `TransactionStart`). Whatever begins while a start is still under way has not
- * awaited it, and so is such a sibling: it drops that mark.
+ * A mark also reaches *siblings*: other work of the same caller that is not in the transaction (see
+ * `TransactionStart`). Work that begins while the start is still under way cannot have awaited it. So it must be a
+ * sibling, and drops that mark.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { TransactionStart } from '../../engine/context/transaction.interface.js';
@@ -16,7 +18,7 @@ import { tryRead } from './inspection.js';
 import { onResolved } from './method-hooks.js';
 import type { TrackedTransaction } from './tracked-transaction.js';
 
-/** A mark. It has no transaction until that has begun. */
+/** Marks an async context in which the app opens a transaction by hand. `transaction` is set once it has begun. */
 export class Start {
   transaction: TrackedTransaction | undefined;
 }
@@ -24,14 +26,17 @@ export class Start {
 interface Marks {
   /** The oldest first. Only the last one can be without a transaction. */
   readonly starts: readonly Start[];
-  /** Set inside a library that is opening a transaction. */
+  /** Set while the running code is a library's own code that opens a transaction. */
   readonly opening?: Opening;
 }
 
-/** Not a scope: a start that never begins has no end, and would keep all scopes around it in memory. */
+/**
+ * The marks have their own storage, instead of being part of the chain of lock scopes. If a mark's transaction never
+ * begins, the mark never ends, and it would keep all outer scopes in memory.
+ */
 const context = new AsyncLocalStorage<Marks | undefined>();
 
-/** For each connection or session, the mark that waits for its next transaction. */
+/** For each connection or session, the mark that was left when the app got it. Its next transaction fills that mark. */
 const waiting = hiddenField<Start>();
 
 export function currentStarts(): readonly TransactionStart[] | undefined {
@@ -39,7 +44,7 @@ export function currentStarts(): readonly TransactionStart[] | undefined {
   return open?.length === 0 ? undefined : open;
 }
 
-/** Marks the running code, and all that follows it. */
+/** Adds a mark to the async context of the running code, and of all code that follows it. */
 export function enterStart(start = new Start()): Start {
   const marks = context.getStore();
   if (marks?.starts.at(-1) === start) return start;
@@ -49,17 +54,20 @@ export function enterStart(start = new Start()): Start {
   return start;
 }
 
-/** Runs `body`, whose marks do not reach the running code. */
+/** Runs `body` in its own async context, so that any marks that it adds do not reach the caller. */
 export function withoutMarking(body: () => unknown): unknown {
   return context.run({ starts: context.getStore()?.starts ?? [] }, body);
 }
 
-/** Marks the running code for the next transaction on `handle`. */
+/** Adds a mark to the async context, which will point to the next transaction that begins on `handle`. */
 export function awaitStartOn(handle: object): void {
   waiting.set(handle, enterStart(waiting.get(handle)));
 }
 
-/** Gives a transaction that has begun to its start, and to the mark that has waited for it. */
+/**
+ * Stores a transaction that has just begun in both of its marks: `start`, and the earlier one from when the app got
+ * `handle`.
+ */
 export function noteBegun(start: Start, handle: object, transaction: TrackedTransaction | undefined): void {
   start.transaction = transaction;
 
@@ -90,7 +98,7 @@ export interface StartMethod {
   follow(self: any, args: readonly any[], result: any): TrackedTransaction | undefined;
 }
 
-/** Creates the hook for such a method. */
+/** Creates the hook for a library's method that opens a transaction, and leaves its end to the app. */
 export function startsByHand(library: StartMethod): ApplyTrap {
   return (method, self, args) => {
     if (tryRead(() => library.isSkipped?.(self, args)) === true) return Reflect.apply(method, self, args) as unknown;
@@ -111,13 +119,15 @@ export function startsByHand(library: StartMethod): ApplyTrap {
 }
 
 /**
- * One call in which a library opens a transaction. It may use another hooked library for that, as Kysely uses `pg`. The
- * marks of that library must not reach the app, which would see one transaction as two.
+ * One call in which a library opens a transaction. The library may use another hooked library for that, as Kysely uses
+ * `pg`. This class keeps the underlying library's marks from reaching the app's code, where one transaction would
+ * otherwise look like two.
  */
 export class Opening {
   readonly #starts = context.getStore()?.starts.filter(isOpen) ?? [];
   /**
-   * `undefined` after `finish()`. A connection that the library has created keeps this object for as long as it lives.
+   * The marks that the underlying library has left during this call. `finish()` drops them to free their memory,
+   * because a connection that was created during the call keeps this object alive through its async context.
    */
   #beneath: Start[] | undefined = [];
 
@@ -126,7 +136,7 @@ export class Opening {
     return context.run({ starts: this.#starts, opening: this }, body);
   }
 
-  /** Runs the app's callback, with the starts that its caller had. */
+  /** Runs the app's callback with the marks that the app had before this call, and none from the libraries. */
   runCallback(body: () => unknown): unknown {
     return context.run({ starts: this.#starts }, body);
   }
@@ -136,7 +146,8 @@ export class Opening {
   }
 
   /**
-   * The library beneath may see an end that the one above misses, such as a broken connection. So the two are linked.
+   * Makes `transaction` end when the underlying library's transaction ends. That library may notice an end that the
+   * upper one misses, such as a broken connection.
    *
    * @param transaction - the transaction that has begun, if any.
    */
@@ -144,7 +155,8 @@ export class Opening {
     const open = new Set(this.#beneath?.filter(isOpen).map((start) => start.transaction));
     this.#beneath = undefined;
 
-    // With several, the app's subscriber has opened one too, and nothing shows which is which.
+    // If several transactions have begun during the call, one of the app's subscribers has opened its own. There is no
+    // way to tell which one belongs to `transaction`, so link none.
     const [inner] = open.size === 1 ? open : [];
     if (inner === undefined || inner === transaction) return;
 

@@ -1,15 +1,18 @@
 /* Reads the few SQL statements that control a transaction. Every other statement is a query. */
 
-/** Skips whitespace and comments, which tracers put first. */
+/** Matches leading whitespace and SQL comments. Tracing tools put such comments before a statement. */
 const LEAD = String.raw`^(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*`;
 const BEGIN = new RegExp(String.raw`${LEAD}(?:begin|start\s+transaction)\b`, 'iu');
-/** Also matches a commit that ends several statements. Elsewhere in the text, it could be part of a string. */
+/**
+ * Matches SQL that begins with `COMMIT` or `END`, or ends with `; COMMIT`. A `COMMIT` anywhere else is ignored, because
+ * it could be inside a string literal.
+ */
 const COMMIT = new RegExp(String.raw`${LEAD}(?:commit|end)\b|;\s*commit(?:\s+(?:work|transaction))?[\s;]*$`, 'iu');
 const CONTROL = new RegExp(
   String.raw`${LEAD}(?:begin|start|commit|end|rollback|abort|savepoint|release|set|show)\b`,
   'iu',
 );
-/** A second statement, unless it only sets something. It may also be a semicolon in a string. */
+/** Matches a second statement after a semicolon, unless it is a `SET`. Also matches a semicolon in a string literal. */
 const FURTHER_QUERY = /;\s*(?!set\b)[^\s;]/iu;
 const LEVEL = /\bisolation\s+level\s+(\w+)/iu;
 

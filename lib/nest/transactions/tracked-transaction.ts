@@ -4,30 +4,39 @@ import { tryRead } from './inspection.js';
 import { isControl, isolationLevelIn } from './statements.js';
 
 /**
- * Matches the spellings of all libraries, such as `REPEATABLE READ` and Prisma's `RepeatableRead`. Under
- * `SERIALIZABLE`, the database itself prevents a write that is based on old data.
+ * The isolation levels that read from a snapshot, in each library's spelling, such as `REPEATABLE READ` and Prisma's
+ * `RepeatableRead`. `SERIALIZABLE` is left out, because there the database itself rejects a write based on old data.
  */
 const SNAPSHOT_LEVEL = /^(?:repeatable|snapshot)/iu;
 /** The databases whose transactions read from a snapshot by default. */
 const SNAPSHOT_DIALECT = /mysql|maria|mongo/iu;
 
-/** Watches for an end that no method of the library reports. It may call `end` at once, and may return how to stop. */
+/**
+ * Watches for an end of the transaction that the library's methods do not report, such as a closed connection. It calls
+ * `end` then, possibly at once. It may return a function that stops the watch.
+ */
 export type EndWatch = (end: () => void) => (() => void) | undefined;
 
 /** What is known about one transaction. The hooks of its library update it. */
 export class TrackedTransaction implements Transaction {
-  /** Sources of writes that no hook counts. Each returns whether there may be such a write now. */
+  /**
+   * Checks for writes that `queries` does not count, such as an ORM's unflushed changes. Each function returns true if
+   * there may be such a write now.
+   */
   readonly uncountedWrites = new Map<unknown, () => boolean>();
   readonly commitGuard = new CommitGuard(this);
 
   #queries = 0;
-  /** `undefined` while the level is unknown, as when no hook has seen the start. No lock is refused then. */
+  /**
+   * Whether the transaction reads from a snapshot. `undefined` while its isolation level is unknown, as when no hook
+   * has seen it start. In that case, no lock is refused because of an old snapshot.
+   */
   #usesSnapshot: boolean | undefined;
   readonly #queryListeners: (() => void)[] = [];
   #wasRefused = false;
   /** `undefined` once the transaction has ended. */
   #endListeners: (() => void)[] | undefined = [];
-  /** `undefined` once they run. */
+  /** The watches from `endWith()` that have not started yet. `undefined` once `onEnd()` has started them. */
   #waitingWatches: EndWatch[] | undefined = [];
 
   /** @param dialect - the library's name for the database. */
@@ -42,7 +51,8 @@ export class TrackedTransaction implements Transaction {
   }
 
   /**
-   * A database takes its snapshot at the first query. InnoDB may wait for the first read, but a write counts here too.
+   * True if the transaction has taken its snapshot, which a database does at the first query. InnoDB may wait until the
+   * first read, but this assumes that a write takes the snapshot too.
    */
   get hasSnapshot(): boolean {
     return this.#usesSnapshot === true && this.#queries > 0;
@@ -68,7 +78,10 @@ export class TrackedTransaction implements Transaction {
     for (const watch of watches) this.endWith(watch);
   }
 
-  /** Performance: the watch only starts once a lock depends on the end. */
+  /**
+   * Ends this transaction when `watch` reports its end. Performance: the watch only starts with the first `onEnd()`
+   * listener, which means that a lock is waiting for the end.
+   */
   endWith(watch: EndWatch): this {
     if (this.#waitingWatches !== undefined) this.#waitingWatches.push(watch);
     else if (this.isOpen) this.#run(watch);
@@ -80,9 +93,7 @@ export class TrackedTransaction implements Transaction {
     if (typeof stop === 'function') this.onEnd(stop);
   }
 
-  /**
-   * Records the level with which the transaction has begun. Anything but a string stands for the database's default.
-   */
+  /** Records the transaction's isolation level. If `level` is not a string, the database's default is assumed. */
   noteLevel(level: unknown): this {
     if (typeof level === 'string') this.#usesSnapshot = SNAPSHOT_LEVEL.test(level);
     else this.#usesSnapshot ??= typeof this.dialect === 'string' && SNAPSHOT_DIALECT.test(this.dialect);
@@ -90,9 +101,10 @@ export class TrackedTransaction implements Transaction {
   }
 
   /**
-   * Call it before the statement is sent. A statement whose text is unknown counts as a query.
+   * Counts a statement as a query, unless it only controls the transaction. Call this before the statement is sent. A
+   * statement whose text is unknown counts as a query.
    *
-   * @throws {RedisLockOptionsError} if a lock refuses the query, which must then not be sent.
+   * @throws {RedisLockOptionsError} if a lock's `onQuery()` listener does not allow the query. Do not send it then.
    */
   noteStatement(sql?: unknown): void {
     if (!this.isOpen) return;
@@ -107,7 +119,7 @@ export class TrackedTransaction implements Transaction {
     this.#queries += 1;
   }
 
-  /** True once a lock has refused the commit. */
+  /** True once `refuseCommit()` has returned an error, because a lock was lost. */
   get wasRefused(): boolean {
     return this.#wasRefused;
   }
@@ -119,7 +131,7 @@ export class TrackedTransaction implements Transaction {
     return refusal;
   }
 
-  /** May be called more than once. */
+  /** Marks the transaction as ended, and calls the `onEnd()` listeners. May be called more than once. */
   end(): void {
     const listeners = this.#endListeners ?? [];
     this.#endListeners = undefined;

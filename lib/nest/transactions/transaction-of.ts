@@ -27,11 +27,12 @@ export const LIBRARIES: readonly Adapter[] = [
   PG,
 ];
 
-/** Performance: each class is inspected once. `null` means that no adapter knows it. */
+/** Performance: caches each class's adapter. `null` means that no adapter knows the class. */
 const adaptersByPrototype = new WeakMap<object, Adapter | null>();
 
 /**
- * Returns the open transaction that a library's object stands for. Never throws, and runs no code of any other value.
+ * Returns the open transaction of a library's object, such as a `tx` or a session. Accepts any other value too, and
+ * runs none of its code. Never throws.
  */
 export function transactionOf(value: unknown): TrackedTransaction | undefined {
   try {
@@ -46,12 +47,12 @@ export function transactionOf(value: unknown): TrackedTransaction | undefined {
   }
 }
 
-/** @param object - not a Proxy. */
+/** Returns the adapter of the library that this handle belongs to, or `null`. `object` must not be a Proxy. */
 export function adapterOfHandle(object: object): Adapter | null {
   const prototype = Reflect.getPrototypeOf(object);
   if (prototype === null) return null;
 
-  // All functions have the same prototype.
+  // Only Knex uses functions as handles. All functions share one prototype, so the cache below cannot be used for them.
   if (typeof object === 'function') return KNEX.isHandle?.(object) === true ? KNEX : null;
 
   let adapter = adaptersByPrototype.get(prototype);

@@ -3,7 +3,10 @@ import type { Transaction } from '../../engine/context/transaction.interface.js'
 import { isInspectable, isObjectOrFunction, ownValueOf } from './inspection.js';
 import { transactionOf } from './transaction-of.js';
 
-/** The fields in which an options object may have a transaction. Repositories use `queryRunner` and `em`. */
+/**
+ * The fields of a method's argument that are searched for a transaction, as in `save(order, { transaction })`.
+ * Repositories keep theirs in `queryRunner` or `em`.
+ */
 export const FIELDS = ['transaction', 'tx', 'trx', 'client', 'session', 'manager', 'queryRunner', 'em'];
 
 /**
@@ -13,7 +16,7 @@ export const FIELDS = ['transaction', 'tx', 'trx', 'client', 'session', 'manager
  * Performance: this runs for every locked call, and allocates nothing unless it finds a transaction.
  */
 export function transactionsAmong(args: readonly unknown[]): Transaction[] | undefined {
-  // Before the pipes have run, `args` is a Proxy that must not be read.
+  // If the lock is acquired before Nest's pipes have run, `args` is a placeholder Proxy that must not be read.
   if (types.isProxy(args)) return undefined;
 
   let found: Transaction[] | undefined;
@@ -27,7 +30,7 @@ export function transactionsAmong(args: readonly unknown[]): Transaction[] | und
   return found;
 }
 
-/** Adds an open transaction to a list that lacks it. The list is created for its first entry. */
+/** Adds the transaction to `list` if it is open and not yet listed. Creates the list if it is `undefined`. */
 export function withTransaction(
   list: Transaction[] | undefined,
   transaction: Transaction | undefined,

@@ -1,5 +1,6 @@
 /*
- * Drizzle, with any driver. A `tx` does not show its end.
+ * Drizzle, with any driver. A `tx` does not reveal when its transaction has ended, so the transaction counts as ended
+ * when the `transaction()` call settles.
  *
  * Undocumented: a `tx`'s `session`, and that session's `client` and `prepareQuery()`.
  */
@@ -18,13 +19,13 @@ const isDatabase = (value: object): boolean => inheritsMethods(value, ['transact
 
 export const DRIZZLE: Adapter<Database, Database> = {
   isClient: (value) => isDatabase(value) || fieldOf(value, '$primary') !== undefined,
-  // `withReplicas()` returns a plain object.
+  // `withReplicas()` returns a plain object, which has no class to hook. So hook the class of its `$primary`.
   hook: (db) => hookClassOf(fieldOf(db, '$primary') ?? db, 'transaction', withCallback),
   isUnseenHandle: (db) => 'rollback' in db,
 };
 
 const withCallback = runsCallback({
-  // A call on a `tx` creates a savepoint.
+  // `tx.transaction()` creates a savepoint, which is part of the transaction that `tx` is already in.
   outerOf: openTransactionOf,
   follow(tx: Database, call) {
     const { dialect, session } = tx;
@@ -37,10 +38,13 @@ const withCallback = runsCallback({
   },
 });
 
-/** Which of these methods a prepared query has depends on the driver. */
+/** The methods that run a prepared query. Which of them exist depends on the driver. */
 const EXECUTING = ['execute', 'all', 'iterator', 'run', 'get', 'values'];
 
-/** A prepared query may run later, and more than once. */
+/**
+ * Hooks each query that the session prepares. A prepared query may run later and more than once, so it is counted each
+ * time it runs, and not when it is prepared.
+ */
 const preparesQuery: HandleHook = (session) => (prepare, self, args) =>
   onResolved(Reflect.apply(prepare, self, args), (prepared) => {
     const hook = sends(() => fieldOf(args[0], 'sql'))(session);

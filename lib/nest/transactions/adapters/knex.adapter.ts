@@ -22,9 +22,12 @@ interface Knex {
   readonly executionPromise: Promise<unknown>;
   /** True as soon as the commit or rollback is sent. */
   isCompleted(): boolean;
-  /** `executionPromise` then rejects with the error. */
+  /** Rolls the transaction back, and makes `executionPromise` reject with `error`. */
   rollback(error: Error): Promise<unknown>;
-  /** Also reports the statements of savepoints. If the listener throws, the query fails unsent. */
+  /**
+   * Calls `listener` before each statement, including those inside savepoints. If the listener throws, the query fails
+   * without being sent.
+   */
   on(event: 'query', listener: (query: { readonly sql?: unknown }) => void): unknown;
 }
 
@@ -38,7 +41,10 @@ export const KNEX: Adapter<Knex, Knex> = {
   follow,
 };
 
-/** Knex opens a transaction by hand with a callback of its own. So this leaves both kinds of mark. */
+/**
+ * The hook for `knex.transaction()`. If the app passes no callback, Knex passes one of its own, so this hook cannot
+ * tell the two styles apart. It therefore marks both the callback (callback-marks.ts) and the caller (start-marks.ts).
+ */
 const opensTransaction: ApplyTrap = (transaction, client, args) => {
   const [, options, parent] = args;
   if (parent) return runsCallback({ follow })(transaction, client, args);
@@ -59,7 +65,10 @@ function follow(trx: Knex): TrackedTransaction | undefined {
   return isNew ? track(trx) : openTransactionOf(trx);
 }
 
-/** Knex reports a failed commit through `executionPromise`, so its callers need not await `commit()`. */
+/**
+ * Knex reports a failed commit through `executionPromise`, so apps need not await `commit()`. This hook keeps a refused
+ * commit from becoming an unhandled rejection in such an app.
+ */
 const mayBeUnawaited: HandleHook = () => (commit, self, args) => {
   const result: unknown = Reflect.apply(commit, self, args);
   ignoreFailure(result);
@@ -72,13 +81,14 @@ const commitsUnlessRefused = commits(
 );
 
 function track(trx: Knex): TrackedTransaction {
-  // A client that is not among the providers shows itself here, in time for its next transaction.
+  // If the Knex instance is not a provider, it has not been hooked yet. Hook it now, for its next transactions.
   KNEX.hook(trx);
 
   const transaction = new TrackedTransaction(trx.client.dialect);
   trx.on('query', ({ sql }) => transaction.noteStatement(sql));
 
-  // Knex handles this promise itself, so watching it hides no unhandled rejection.
+  // Attaching a handler to a promise normally hides an unhandled rejection from the app. Here it hides nothing, because
+  // Knex already handles this promise itself.
   const end = (): void => transaction.end();
   trx.executionPromise.then(end, end);
   void trx.client.acquireConnection().then((connection) => transaction.endWith(closeOf(connection)));

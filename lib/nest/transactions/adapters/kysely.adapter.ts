@@ -1,6 +1,6 @@
 /*
- * Kysely, which MikroORM 7 also uses. Its fields are private, so what a builder or a `trx` stands for is passed on to
- * the objects that are derived from it.
+ * Kysely, which MikroORM 7 also uses. Its fields are private, so a builder's isolation level and a `trx`'s transaction
+ * cannot be read. Hooks record them instead, and copy them to derived objects, such as the result of `withSchema()`.
  *
  * Undocumented: `getExecutor()`, the name of its `adapter`'s class, and that an idle `trx` provides its connection at
  * once.
@@ -16,7 +16,7 @@ import { TrackedTransaction } from '../tracked-transaction.js';
 
 interface Kysely {
   readonly isTransaction: boolean;
-  /** Only a transaction that the app ends by hand has these two. */
+  /** `isCommitted` and `isRolledBack` only exist on a transaction from `startTransaction()`. */
   readonly isCommitted?: boolean;
   readonly isRolledBack?: boolean;
   rollback?(): { execute(): Promise<void> };
@@ -87,7 +87,10 @@ function track(trx: Kysely, transaction: TrackedTransaction): TrackedTransaction
 
 const sendsQuery = sends((query) => fieldOf(query, 'sql'));
 
-/** Kysely hides the driver's connection. So unless that is in a hooked pool, only a query shows that it has closed. */
+/**
+ * Ends the transaction if a query fails because the connection has closed. Kysely hides the driver's connection, so
+ * this is the only way to notice that, unless the driver's pool is hooked too.
+ */
 const endsIfClosed = ends((_connection, error) => {
   const isFatal = fieldOf(error, 'fatal') === true || fieldOf(error, 'severity') === 'FATAL';
   return isFatal || /is not queryable|^Connection terminated/u.test(String(fieldOf(error, 'message')));
@@ -116,7 +119,8 @@ function hookTrxClass(trx: Kysely): void {
   };
   for (const name of DERIVING) hookClassOf(trx, name, onResult(passOn));
 
-  // These methods return a command, which does nothing until it is executed.
+  // `commit()`, `rollback()` and the savepoint methods only return a command object. So hook that object's `execute()`,
+  // which does the work.
   const onExecute = (...hooks: readonly HandleHook[]): ApplyTrap =>
     onResult((command: object, self: object) => {
       for (const hook of hooks) hookObject(command, 'execute', hook(self));

@@ -1,5 +1,5 @@
 /*
- * What MikroORM knows of the app's unflushed changes.
+ * Finds out whether the app has changed MikroORM entities or collections without flushing them yet.
  *
  * Undocumented: an entity's `__helper`, and a collection's `property` and `getSnapshot()`.
  */
@@ -36,7 +36,7 @@ export function hasEntities(unit: UnitOfWork): boolean {
   return !isEmpty(unit.getIdentityMap()) || hasQueuedEntities(unit);
 }
 
-/** Only for MikroORM 6, whose comparator takes the name of a class. */
+/** True if a flush would write anything. Only works with MikroORM 6, whose comparator takes a class name. */
 export function hasChanges(unit: UnitOfWork): boolean {
   return hasQueuedEntities(unit) || Iterator.from(unit.getIdentityMap()).some(isChanged);
 }
@@ -49,7 +49,10 @@ export function isDirtyCollection(value: unknown): boolean {
   return isCollection(value) && value.isDirty();
 }
 
-/** Also true if the app has changed an item's reference to the owner, which does not make the collection dirty. */
+/**
+ * True if `value` is a collection with unflushed changes. That includes a change from the item's side, such as
+ * `book.author = other`, for which MikroORM does not mark `author.books` as dirty.
+ */
 export function isChangedCollection(value: unknown): boolean {
   if (!isCollection(value)) return false;
   if (value.isDirty()) return true;
@@ -61,7 +64,7 @@ export function isChangedCollection(value: unknown): boolean {
   return items.values().some((item) => unchangedAmong(item, [mappedBy]).length === 0);
 }
 
-/** Those of the columns that the app has not changed. */
+/** Returns the names in `columns` whose values the app has not changed since the entity was read or written. */
 export function unchangedAmong(entity: Entity, columns: readonly string[]): string[] {
   const { __originalEntityData: original = {}, __em: manager } = entity.__helper;
   const current = manager.getComparator().prepareEntity(entity);

@@ -1,7 +1,7 @@
 /*
- * Makes what MikroORM reads under a lock fresh. It answers `findOne()` and `populate` from the identity map, whose
- * entities may be older than the lock. So each entity and collection is queried again, once for each lock. The app's
- * unflushed changes stay.
+ * Makes MikroORM read fresh data under a lock. MikroORM normally answers `findOne()` and `populate` from its identity
+ * map, whose entities may have been loaded before the lock was acquired. So these hooks make it query each entity and
+ * collection again, once for each lock. The app's unflushed changes are kept.
  *
  * Undocumented: a manager's `shouldRefresh()`, the entity factory's `mergeData()`, the entity loader's
  * `filterCollections()` with its `filtered` option, and a collection's `hydrate()`.
@@ -38,7 +38,7 @@ export function readFreshUnderLocks(manager: object): void {
   hookClassOf(manager, 'shouldRefresh', refreshesOldEntity);
   for (const name of ['find', 'findOne']) hookClassOf(manager, name, notesEntities);
 
-  // The global manager refuses these calls.
+  // The global `EntityManager` refuses the two calls below, so make them on a fork.
   const fork = (manager as Manager).fork();
   hookClassOf(fork.getEntityFactory(), 'mergeData', mergesRow);
   hookClassOf(fork.getEntityLoader(), 'filterCollections', addsOldCollections);
@@ -74,11 +74,11 @@ const notesEntities: ApplyTrap = (find, manager, args) => {
   return isPartial ? found : onResolved(found, (result) => noteRead([result ?? []].flat(), locks));
 };
 
-/** Merges a row into an entity that MikroORM already has. */
+/** The hook for `mergeData()`, with which MikroORM copies a fresh row into an entity in its identity map. */
 const mergesRow: ApplyTrap = (mergeData, factory, args) => {
   if (currentLocks().length === 0) return Reflect.apply(mergeData, factory, args) as unknown;
 
-  // MikroORM would replace a collection that the app has changed.
+  // MikroORM would overwrite a collection that has unflushed changes, so leave such collections out of the row.
   const [metadata, entity, row, ...rest] = args as [Metadata, Entity, Row];
   const isChanged = (name: string): boolean => tryRead(() => isChangedCollection(entity[name])) ?? true;
   const safeRow = Object.fromEntries(Object.entries(row).filter(([name]) => !isChanged(name)));
@@ -87,7 +87,10 @@ const mergesRow: ApplyTrap = (mergeData, factory, args) => {
   return result;
 };
 
-/** MikroORM ignores a column that has become NULL. */
+/**
+ * `mergeData()` skips a column that has become NULL in the database, so the entity would keep its old value. This sets
+ * such properties to `null`, unless the app has changed them.
+ */
 function clearColumns({ properties }: Metadata, entity: Entity, row: Row): void {
   const original = entity.__helper.__originalEntityData ?? {};
   const isCleared = (name: string): boolean => row[name] === null && (original[name] ?? null) !== null;
@@ -102,13 +105,17 @@ function clearColumns({ properties }: Metadata, entity: Entity, row: Row): void 
 
 // Collections
 
-/** The method returns the entities whose collection has to be loaded. */
+/**
+ * The hook for `filterCollections()`, which returns the entities whose collection has to be loaded. It adds the
+ * entities whose collection was last loaded before a current lock was acquired.
+ */
 const addsOldCollections: ApplyTrap = (filter, loader, args) => {
   const unloaded = Reflect.apply(filter, loader, args) as Entity[];
   const locks = currentLocks();
   if (locks.length === 0) return unloaded;
 
-  // If a path leads back to an entity, MikroORM leaves that entity out of `filtered`, and does not query for it.
+  // If a `populate` path leads back to an entity, as `books.author.books` does, MikroORM leaves that entity out of
+  // `filtered` and does not query for it. So only consider the entities in `filtered`.
   const [all, name, { filtered = all }] = args as [Entity[], string, { readonly filtered?: Entity[] }];
   const queried = new Set(filtered);
   const owners = all.filter((entity) => queried.has(entity) && isCollection(entity[name]));

@@ -1,5 +1,6 @@
 /*
- * MikroORM 6 and 7. A manager's transaction context is a handle of the library beneath it: Knex, Kysely or MongoDB.
+ * MikroORM 6 and 7. It runs its transactions through another library: Knex, Kysely or MongoDB. A manager's
+ * `getTransactionContext()` returns that library's transaction object, which that library's adapter then follows.
  *
  * Undocumented: a manager's `getContext()`, and a connection's `getKnex()` and `getClient()`.
  */
@@ -39,7 +40,7 @@ const isManager = (value: object): boolean =>
 export const MIKRO_ORM: Adapter<EntityManager, EntityManager> = {
   isClient: isManager,
   hook(manager) {
-    // Performance: an app may have a manager for each request.
+    // Performance: an app may have a manager for each request, so only hook the first one of each class.
     if (hookedClasses.has(manager.constructor)) return;
     hookedClasses.add(manager.constructor);
 
@@ -57,8 +58,8 @@ export const MIKRO_ORM: Adapter<EntityManager, EntityManager> = {
 
 const withCallback = runsCallback({
   outerOf: follow,
-  // With a propagation such as `SUPPORTS`, MikroORM opens no transaction, but still flushes a new fork after the
-  // callback has returned. That fork then stands for a transaction.
+  // With a propagation such as `SUPPORTS`, MikroORM opens no transaction. But it still runs the callback on a new fork,
+  // and flushes that fork after the callback has returned. So treat the fork as a transaction that lasts until then.
   follow: (fork: EntityManager, call) => follow(fork) ?? link(contextOf(fork), call.openUncounted()),
 });
 
@@ -71,8 +72,9 @@ function follow(manager: EntityManager): TrackedTransaction | undefined {
   const beneath = (): Adapter | undefined => BENEATH.find((adapter) => adapter.isHandle?.(context));
   const transaction = openTransactionOf(context) ?? beneath()?.follow?.(context);
 
-  // Work can change an entity without a query, and the commit then writes it. In version 6, whose context is a Knex
-  // function, only a change that is found keeps a lock.
+  // Code under a lock can change an entity without a query, and the commit then writes that change. So the lock has to
+  // stay held until the commit. In MikroORM 6, whose `context` is a Knex function, this only applies if an entity has
+  // really changed. Otherwise, it applies as soon as the manager has any entity.
   const fork = manager.getContext(false);
   const mayHaveWrites = typeof context === 'function' ? hasChanges : hasEntities;
   transaction?.uncountedWrites.getOrInsert(fork, () => mayHaveWrites(fork.getUnitOfWork(false)));
@@ -85,7 +87,10 @@ function contextOf(manager: EntityManager): object {
 
 const hookedConnections = new WeakSet<object>();
 
-/** The libraries beneath only exist once MikroORM has connected, so a connection's first transaction waits for that. */
+/**
+ * The hook for a connection's `begin()`. The underlying Knex, Kysely or driver client only exists once MikroORM has
+ * connected. So the first transaction waits until MikroORM has connected and that client is hooked.
+ */
 const hooksBeneathFirst: ApplyTrap = (begin, connection, args) => {
   const run = (): unknown => Reflect.apply(begin, connection, args);
   return hookedConnections.has(connection as object) ? run() : hookBeneath(connection as Connection).then(run);

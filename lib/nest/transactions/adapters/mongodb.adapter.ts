@@ -35,7 +35,10 @@ interface Session {
   endSession(): Promise<void>;
 }
 
-/** How often the server is asked whether it has ended a transaction that keeps a lock. It does so after a minute. */
+/**
+ * While a lock stays held for an open transaction, this is how often to ask the server whether that transaction still
+ * exists. By default, the server aborts a transaction after a minute (see `abortOf()`).
+ */
 const POLL_MS = 5_000;
 
 export const MONGODB: Adapter<Client, Session> = {
@@ -48,7 +51,8 @@ export const MONGODB: Adapter<Client, Session> = {
     if (client === undefined) return;
 
     hookClassOf(client, 'startSession', startsSession);
-    // The app may have started its session already. A session that is never used does not reach the server.
+    // The app may already have a session, so hook the session class now, through a throwaway session. That costs no
+    // round trip, because an unused session never reaches the server.
     const session = client.startSession({ explicit: false }) as Session;
     hookSessionClass(session);
     void session.endSession();
@@ -65,7 +69,10 @@ function hookSessionClass(session: Session): void {
 
 const connectsSession = connects(hookSessionClass);
 
-/** The driver starts an implicit session for each operation that has none. */
+/**
+ * The hook for `startSession()`. It ignores the implicit sessions that the driver starts for each operation without a
+ * session, because the app cannot open a transaction on those.
+ */
 const startsSession: ApplyTrap = (start, client, args) =>
   fieldOf(args[0], 'explicit') === false
     ? (Reflect.apply(start, client, args) as unknown)
@@ -74,7 +81,7 @@ const startsSession: ApplyTrap = (start, client, args) =>
 const byHand = startsByHand({ follow });
 const withCallback = runsCallback({ follow: (_given, { self }) => follow(self as Session) });
 
-/** The sessions whose commit or abort is under way. Its operation is not a query. */
+/** The sessions that are committing or aborting. The command that they send for that does not count as a query. */
 const finishing = new WeakSet<Session>();
 
 const finishes: HandleHook = (session: Session) => (method, self, args) => {
@@ -82,16 +89,19 @@ const finishes: HandleHook = (session: Session) => (method, self, args) => {
   return Reflect.apply(method, self, args) as unknown;
 };
 
-/** After this error, the driver or the app repeats the commit, which may still succeed. */
+/** True for the error after which the driver or the app retries the commit. The transaction may then still succeed. */
 const isUnknownResult = (error: unknown): boolean =>
   (error as { hasErrorLabel?(label: string): boolean } | undefined)?.hasErrorLabel?.(
     'UnknownTransactionCommitResult',
   ) === true;
 
-/** A commit that is repeated may have succeeded already, so it can no longer be refused. */
+/**
+ * The hook for `commitTransaction()`. A lost lock can only refuse the first attempt: when a commit is retried, the
+ * earlier attempt may already have succeeded.
+ */
 const commitsOnce = commits(
   (session: Session, refusal) => {
-    // The retry loop in MongoDB's manual calls this method on each error of a commit.
+    // The retry loop in MongoDB's manual calls `hasErrorLabel()` on any error from a commit, so ours needs it too.
     hide(refusal, { hasErrorLabel: () => false });
     return session.abortTransaction();
   },
@@ -102,7 +112,8 @@ const SESSION_HOOKS = {
   commitTransaction: [finishes, ends((_session, error) => !isUnknownResult(error)), commitsOnce],
   abortTransaction: [finishes, ends(), rollsBack],
   endSession: ends(),
-  // The app has given up on a commit with an unknown result, or that commit began before the session was hooked.
+  // A new transaction starts, so end the previous one if it is still tracked as open. That happens if the app gave up
+  // on a commit with an unknown result, or if the commit began before the session was hooked.
   startTransaction: (session: Session) => before(() => session.inTransaction() || openTransactionOf(session)?.end()),
 };
 
@@ -121,7 +132,9 @@ function follow(session: Session): TrackedTransaction | undefined {
 }
 
 /**
- * An operation calls no method of its session that the app does not call too. If this getter throws, it fails unsent.
+ * Counts the session's queries with a getter on `isPinned`, which the driver reads before each operation. No method can
+ * serve for that, because the app itself also calls each method that an operation calls. If the getter throws, the
+ * operation fails without being sent.
  */
 function countOperations(session: Session): void {
   const get = (): boolean => {
@@ -136,8 +149,11 @@ function isPinned(session: Session): boolean {
 }
 
 /**
- * MongoDB ends a transaction after `transactionLifetimeLimitSeconds`, and does not notify the client. A user may list
- * its own transactions without a privilege. Behind a router, the list may come from another server, and proves nothing.
+ * Polls the server to notice when it has aborted the transaction. MongoDB does that after
+ * `transactionLifetimeLimitSeconds`, without notifying the client.
+ *
+ * `$currentOp` lists a user's own transactions without any privilege. Behind a router, the list may come from another
+ * server and proves nothing, so a pinned session is never checked.
  */
 function abortOf(session: Session, transaction: TrackedTransaction): EndWatch {
   const isGone = async (): Promise<boolean> => {
@@ -152,7 +168,8 @@ function abortOf(session: Session, transaction: TrackedTransaction): EndWatch {
 
   return (end) => {
     let timer: unknown;
-    // The list is not atomic, so a transaction that changes between idle and active can be missing once.
+    // `$currentOp` is not atomic, so it can miss a transaction that is just switching between idle and active. So the
+    // transaction only counts as ended if two polls in a row miss it.
     const poll = async (wasGone: boolean): Promise<void> => {
       const queries = transaction.queries;
       const isGoneNow = (await isGone().catch(() => false)) && transaction.queries === queries;

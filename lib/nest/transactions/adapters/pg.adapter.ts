@@ -1,6 +1,6 @@
 /*
- * A pool of `pg`. The app's own statements open and end its transactions. The server says with each reply whether one
- * is open, so only the start and the commit are read from a statement.
+ * A `pg` pool. The app opens and ends its transactions with its own SQL statements. Each reply from the server says
+ * whether a transaction is open, so the SQL only has to be searched for `BEGIN` and `COMMIT`.
  *
  * Undocumented: a pool's `Client`, and a client's `connection` with its `readyForQuery` event.
  */
@@ -36,7 +36,7 @@ export const PG: Adapter<{ readonly Client: { readonly prototype: object } }, Cl
 
 const connectsClient = connects(() => undefined);
 
-/** `pool.query()` passes a callback. */
+/** The hook for `pool.connect()`. It ignores calls with a callback, which `pool.query()` makes for each query. */
 const connectsUnlessCallback: ApplyTrap = (connect, pool, args) =>
   args.length === 0 ? connectsClient(connect, pool, args) : (Reflect.apply(connect, pool, args) as unknown);
 
@@ -57,7 +57,10 @@ const sendsStatement: ApplyTrap = (query, client, args) => {
   return Reflect.apply(query, client, args) as unknown;
 };
 
-/** Fails in the way that the caller expects, once `rollback` has settled. A cursor or a stream has no such way. */
+/**
+ * Fails a `query()` call with `error` once `rollback` has settled, through the call's callback or its promise. A cursor
+ * or a stream has neither, so for those it throws at once.
+ */
 function refuse(args: readonly unknown[], error: Error, rollback?: Promise<unknown>): unknown {
   const isDue = Promise.allSettled([rollback]);
   const callback = args.at(-1);
@@ -68,18 +71,18 @@ function refuse(args: readonly unknown[], error: Error, rollback?: Promise<unkno
   return undefined;
 }
 
-/** For each watched client, the statement that is about to begin its transaction. */
+/** The clients whose replies are watched. The value is the client's `BEGIN` while that awaits its reply. */
 const beginning = new WeakMap<Client, { readonly start: Start; readonly sql: string } | undefined>();
 
 function awaitBegin(client: Client, begin: { readonly start: Start; readonly sql: string } | undefined): void {
-  // This listener goes first, so that the app continues after it.
+  // Prepend the listener, so that the transaction's state is up to date before `pg` passes the reply on to the app.
   if (!beginning.has(client)) {
     client.connection.prependListener('readyForQuery', ({ status }) => onReply(client, status));
   }
   beginning.set(client, begin);
 }
 
-/** @param status - `I` outside a transaction. */
+/** @param status - the transaction status in the server's reply. `I` (idle) means that no transaction is open. */
 function onReply(client: Client, status: unknown): void {
   if (status === 'I') openTransactionOf(client)?.end();
 
@@ -88,7 +91,7 @@ function onReply(client: Client, status: unknown): void {
 
   const transaction = openTransactionOf(client) ?? track(client);
   beginning.set(client, undefined);
-  // The string may go on with a query.
+  // The SQL may have a query after the `BEGIN`, as in `BEGIN; SELECT …`, which has to be counted.
   tryRead(() => transaction.noteLevel(isolationLevelIn(begin.sql)).noteStatement(begin.sql));
   noteBegun(begin.start, client, transaction);
 }

@@ -1,6 +1,6 @@
 /*
- * Prisma 8. Its client and its `tx` are plain objects, so each client is hooked by itself. A transaction ends with its
- * call, which rejects at once after a timeout.
+ * Prisma 8. Its client and its `tx` are plain objects without a class, so each client is hooked separately. A
+ * transaction ends when its `transaction()` call settles. That also covers a timeout, which rejects the call at once.
  *
  * Undocumented: that a `tx` inherits the methods which send its queries, and the `startActivity()` that its ORM calls.
  */
@@ -22,14 +22,14 @@ export const PRISMA_8: Adapter<object> = {
 };
 
 const withCallback = runsCallback({
-  // A call on a `tx` creates a savepoint.
+  // `tx.transaction()` creates a savepoint, which is part of the transaction that `tx` is already in.
   outerOf: openTransactionOf,
   follow(tx: object, call) {
     const dialect = fieldOf(fieldOf(call.self, 'contract'), 'target');
     const transaction = call.outer ?? call.open(dialect).noteLevel(fieldOf(call.args[1], 'isolationLevel'));
     const sendsQuery = sends(() => undefined)(tx);
 
-    // The members for prepared statements and for the ORM have symbols as their names.
+    // Besides `query()` and `execute()`, prepared statements and the ORM send queries through symbol-keyed members.
     const queryable = Reflect.getPrototypeOf(tx) as Record<symbol, object>;
     const symbols = Object.getOwnPropertySymbols(queryable);
     for (const name of ['query', 'execute', ...symbols]) hookObject(queryable, name, sendsQuery);

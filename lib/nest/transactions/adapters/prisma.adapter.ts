@@ -1,5 +1,6 @@
 /*
- * Prisma 7. Its client and its `tx` are Proxies, and a `tx` does not show its end.
+ * Prisma 7. Its client and its `tx` are Proxies. A `tx` does not reveal when its transaction has ended, so the
+ * transaction counts as ended when the `$transaction()` call settles or times out.
  *
  * Undocumented: a client's `_originalClient`, `_activeProvider`, `_engineConfig.transactionOptions`,
  * `_createItxClient()` and `_request()`.
@@ -25,11 +26,11 @@ interface Client {
   readonly _engineConfig: { readonly transactionOptions: Options };
 }
 
-/** Lets Prisma's own timer fire first. */
+/** Added to a transaction's `timeout`, so that Prisma's own timer fires before the one in `timeoutOf()`. */
 const TIMEOUT_MARGIN_MS = 100;
 
 export const PRISMA: Adapter<Client> = {
-  // Only a Proxy's traps can show whether it is a client.
+  // A Prisma client is a Proxy, so it cannot be recognised without running its traps, which other adapters avoid.
   isClient: (value) =>
     !isInspectable(value) &&
     '_originalClient' in value &&
@@ -43,7 +44,8 @@ export const PRISMA: Adapter<Client> = {
 };
 
 /**
- * For each `tx`, the object by which its requests name their transaction. Their async context may be another call's.
+ * Maps each `tx` to the object that Prisma puts into its requests as `request.transaction`. That object is what ties a
+ * request to its transaction. The async context cannot, because a request may be sent in another call's context.
  */
 const idsOfTx = new WeakMap<object, object>();
 
@@ -55,13 +57,13 @@ const sendsRequest: ApplyTrap = (send, client, args) => {
     readonly transaction?: object;
     readonly args?: { readonly sql?: unknown; readonly 0?: unknown };
   };
-  // The text of a raw statement comes first, or is in a tagged template.
+  // For a raw query, the SQL is in `args.sql` if it came from a tagged template, and otherwise in `args[0]`.
   openTransactionOf(request.transaction)?.noteStatement(request.args?.sql ?? request.args?.[0]);
   return Reflect.apply(send, client, args) as unknown;
 };
 
 const withCallback = runsCallback({
-  // A call on a `tx` creates a savepoint.
+  // `tx.$transaction()` creates a savepoint, which is part of the transaction that `tx` is already in.
   outerOf: openTransactionOf,
   follow(tx: object, call) {
     const { _activeProvider: dialect, _engineConfig: config } = call.self as Client;
@@ -73,14 +75,18 @@ const withCallback = runsCallback({
     if (call.outer !== undefined) return link(tx, link(id, call.outer));
 
     const transaction = call.open(dialect).noteLevel(option('isolationLevel'));
-    // After the callback, Prisma may already be committing, and then no longer times out.
+    // Once the callback has settled, Prisma may be committing, and a commit does not time out. So the timeout must no
+    // longer end the transaction then.
     let isCallbackOver = false;
     call.onCallbackEnd = () => (isCallbackOver = true);
     return link(tx, link(id, transaction.endWith(timeoutOf(option('timeout'), () => isCallbackOver))));
   },
 });
 
-/** Prisma rolls a transaction back after its `timeout`, but the call only settles when the callback does. */
+/**
+ * Ends the transaction when its `timeout` has passed. Prisma rolls it back at that time, but `$transaction()` does not
+ * settle until the app's callback does.
+ */
 function timeoutOf(timeout = Infinity, isCallbackOver: () => boolean): EndWatch {
   const endsAt = nativeClock.now() + timeout + TIMEOUT_MARGIN_MS;
   return (end) => {

@@ -22,7 +22,9 @@ interface Transaction {
   readonly connection?: unknown;
   /** Set for a savepoint. */
   readonly parent?: Transaction;
-  /** Set as soon as the commit or rollback is sent, so it is too early for a release. */
+  /**
+   * Set as soon as the commit or rollback is sent, before it has finished. So it cannot tell when to release a lock.
+   */
   readonly finished?: string;
   rollback(): Promise<void>;
 }
@@ -30,7 +32,7 @@ interface Transaction {
 export const SEQUELIZE: Adapter<Sequelize, Transaction> = {
   isClient: (value) => inheritsMethods(value, ['transaction', 'getDialect', 'getQueryInterface']),
   hook: (sequelize) => hookClassOf(sequelize, 'transaction', opensTransaction),
-  // Sequelize 7 has the same methods, but its fields are private.
+  // Sequelize 7 is not supported. It has the same methods, but its fields are private, so `savepoints` rules it out.
   isHandle: (value) =>
     inheritsMethods(value, ['commit', 'rollback', 'afterCommit']) && Array.isArray(fieldOf(value, 'savepoints')),
   follow,
@@ -45,7 +47,10 @@ const byHand = startsByHand({
 const opensTransaction: ApplyTrap = (method, self, args) =>
   (args.some((arg) => typeof arg === 'function') ? withCallback : byHand)(method, self, args);
 
-/** By now, Sequelize has added the transaction from `useCLS()` to the query's options. */
+/**
+ * The hook for `Query.run()`. At that point, `options.transaction` is set even if the transaction comes from
+ * `useCLS()`.
+ */
 const runsQuery: ApplyTrap = (run, query, args) => {
   const handle = fieldOf(fieldOf(query, 'options'), 'transaction');
   if (isInspectable(handle)) openTransactionOf(rootOf(handle as Transaction))?.noteStatement(args[0]);
@@ -53,7 +58,8 @@ const runsQuery: ApplyTrap = (run, query, args) => {
 };
 
 /**
- * `commit()` awaits the app's `afterCommit()` hooks, which may need the transaction's keys. A cleanup runs before them.
+ * `commit()` only settles after the app's `afterCommit()` hooks, which may need the locks that the transaction keeps.
+ * So the transaction already ends with `cleanup()` or `forceCleanup()`, which Sequelize calls before those hooks.
  */
 const HOOKS = {
   commit: [ends(), commits((handle: Transaction) => handle.rollback())],

@@ -30,9 +30,9 @@ interface DataSource {
 }
 
 interface QueryRunner {
-  /** TypeORM 1 */
+  /** The runner's `DataSource` in TypeORM 1. */
   readonly dataSource?: DataSource;
-  /** TypeORM 0.3 */
+  /** The runner's `DataSource` in TypeORM 0.3. */
   readonly connection?: DataSource;
   readonly isTransactionActive?: boolean;
   readonly isReleased?: boolean;
@@ -53,7 +53,8 @@ export const TYPEORM: Adapter<DataSource, object> = {
     // `DataSource.transaction()` and typeorm-transactional call this method too.
     hookClassOf(dataSource.manager, 'transaction', withCallback);
     hookClassOf(dataSource, 'createQueryRunner', createsRunner);
-    // The app may have created its runner already. A runner that is never used does not connect.
+    // The app may already have a query runner, so hook the runner class now, through a throwaway runner. A runner that
+    // is never used does not open a connection.
     withoutMarking(() => (Reflect.getPrototypeOf(dataSource) as DataSource).createQueryRunner.call(dataSource));
   },
   currentOf: ({ manager }) => manager,
@@ -63,7 +64,7 @@ export const TYPEORM: Adapter<DataSource, object> = {
 
 const withCallback = runsCallback({ outerOf: follow, follow });
 
-/** Each driver has its own class of runners, and only a runner leads to that class. */
+/** The hook for `createQueryRunner()`. Each driver has its own runner class, which is only reachable from a runner. */
 const createsRunner = onResult((runner: QueryRunner) => {
   hookRunnerClass(runner);
   awaitStartOn(runner);
@@ -72,13 +73,14 @@ const createsRunner = onResult((runner: QueryRunner) => {
 const hookedClasses = new WeakSet<object>();
 
 function hookRunnerClass(runner: QueryRunner): void {
-  // Performance: TypeORM creates a runner for each query.
+  // Performance: TypeORM creates a runner for each query, so only hook the first one of each class.
   if (hookedClasses.has(runner.constructor)) return;
 
   hookedClasses.add(runner.constructor);
   hookClassOf(runner, 'startTransaction', byHand);
   hookClassOf(runner, 'connect', (connect, self, args) => {
-    // `startTransaction()` connects too, before the app's subscribers can run a query.
+    // `startTransaction()` calls `connect()` before the app's subscribers can run a query. Following the transaction
+    // from here on makes sure that their queries are counted.
     if (isInTransaction(self as QueryRunner)) tryRead(() => follow(self as QueryRunner));
     else awaitStartOn(self as QueryRunner);
     return Reflect.apply(connect, self, args) as unknown;
@@ -101,10 +103,11 @@ function follow(handle: object): TrackedTransaction | undefined {
 
 function track(runner: QueryRunner): TrackedTransaction {
   const dataSource = dataSourceOf(runner);
-  // A `DataSource` that is not among the providers shows itself here, in time for its next transaction.
+  // If the `DataSource` is not a provider, it has not been hooked yet. Hook it now, for its next transactions.
   if (dataSource !== undefined && !hookedClasses.has(runner.constructor)) TYPEORM.hook(dataSource);
 
-  // The commit awaits the app's `afterTransactionCommit()` subscribers, which may need the transaction's keys.
+  // `commitTransaction()` awaits the app's `afterTransactionCommit()` subscribers, which may need the locks that the
+  // transaction keeps. So end the transaction before TypeORM broadcasts that event.
   if (!wasHandle(runner) && runner.broadcaster !== undefined) {
     const endIfOver = before(() => isInTransaction(runner) || openTransactionOf(runner)?.end());
     hookObject(runner.broadcaster, 'broadcast', endIfOver);
@@ -117,7 +120,10 @@ function track(runner: QueryRunner): TrackedTransaction {
 
 const endsIfOver = ends((runner: QueryRunner) => !isInTransaction(runner));
 
-/** If the command fails, `isTransactionActive` stays true. */
+/**
+ * An outermost commit or rollback always ends the transaction. `isTransactionActive` cannot decide that, because it
+ * stays true if the command fails. Inside a savepoint, the transaction only ends if the runner says so.
+ */
 const endsUnlessSavepoint: HandleHook = (runner: QueryRunner) => (method, self, args) =>
   (isOutermost(runner) ? ends() : endsIfOver)(runner)(method, self, args);
 
@@ -129,7 +135,7 @@ const RUNNER_HOOKS = {
     commits((runner: QueryRunner) => runner.rollbackTransaction?.(), isOutermost),
   ],
   rollbackTransaction: [endsUnlessSavepoint, rollsBack],
-  // With SQLite, all callers share one runner, so a release does not always end the transaction.
+  // With SQLite, all callers share one runner, so one caller's `release()` does not always end the transaction.
   release: endsIfOver,
 };
 
