@@ -31,8 +31,10 @@ export function logUnhandled(line: Line, target: string, error: unknown): void {
 }
 
 /**
- * Logs a lock error that has reached the exception filter past the message's `Delivery`. From 12.9 on, Nest awaits an
- * emitted promise after the delivery has ended. It does not tell a filter which handler has failed.
+ * Logs a lock error that has reached the exception filter, unless the message's `Delivery` has already logged it.
+ *
+ * Since Nest 12.9, a `Delivery` can miss an error: if an Observable emits a promise, Nest awaits that promise after the
+ * delivery has ended. Nest does not tell a filter which handler has failed, so the log line cannot name it.
  */
 export function logUnlessLogged(error: Error): void {
   if (loggedErrors.has(error)) return;
@@ -42,8 +44,8 @@ export function logUnlessLogged(error: Error): void {
 }
 
 /**
- * Logs all pending summary lines before Nest kills the process. The services have just rejected their last waiters, so
- * this first lets those rejections reach the log.
+ * Logs all pending summary lines before Nest kills the process. The lock services have just rejected their last waiting
+ * callers, so this first waits until those rejections have been counted.
  */
 export async function logLastUnhandled(): Promise<void> {
   await new Promise<void>(afterPromises);
