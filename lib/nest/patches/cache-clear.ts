@@ -1,8 +1,9 @@
 /*
  * Keeps `clear()` on the app's caches from deleting the locks. No cache package is imported.
  *
- * A Keyv store gets the clients that it clears from one method. This file wraps that method on each store, so that the
- * clients spare the lock module's keys. Addresses are not compared first, because one server can have several names.
+ * When a Keyv store clears the cache, it gets its Redis clients from one method. This file wraps that method on each
+ * store, so that it returns clients that skip the lock module's keys (see sparing-client.ts). Every store is wrapped,
+ * even if its address differs from the lock module's, because one server can have several names.
  *
  * Sources: @keyv/redis 4.1 to 6.3, and @keyv/valkey 6.1 and 6.3. Version 1 of @keyv/valkey only clears its own keys.
  */
@@ -30,11 +31,11 @@ interface CacheStore {
   readonly namespaceSeparator?: string;
 }
 
-/** What differs between the packages. */
+/** Describes the stores of one cache package. */
 interface StoreKind {
   readonly name: string;
   readonly versions: string;
-  /** An option that only the stores of this package have. */
+  /** A property that only this package's stores have, by which they are recognised. */
   readonly mark: keyof CacheStore;
   /** The method that returns the clients to clear, or a promise for them. */
   readonly clientsMethod: string;
@@ -74,10 +75,16 @@ interface Cache {
   readonly keyv: Keyv | undefined;
 }
 
-/** A store can be found in the options of `CacheModule` before Nest has created its `Keyv`. */
+/**
+ * The `Keyv` around each store. It is filled in separately, because a store can be found and wrapped before Nest has
+ * created its `Keyv`, for example in the options of `CacheModule`.
+ */
 const keyvsByStore = new WeakMap<CacheStore, Keyv>();
 
-/** Protects the keys of one lock module. Stops the app's start if a cache would delete them and cannot be wrapped. */
+/**
+ * Keeps the app's caches from deleting one lock module's keys. Fails the app's startup if a cache would delete them,
+ * and its store cannot be wrapped.
+ */
 export function protectFromCaches(modules: ModulesContainer, options: ResolvedOptions): void {
   if (options.endpoint.kind === 'memory') return;
 
@@ -90,10 +97,12 @@ export function protectFromCaches(modules: ModulesContainer, options: ResolvedOp
     }
   };
 
-  // Nest calls no hooks of a lazily loaded lock module, but the app's caches already exist then.
+  // Wrap the existing stores now. If the lock module is loaded lazily, Nest never calls the hooks below, but the app's
+  // caches already exist.
   wrapNewStores();
 
-  // Apps clear their cache in `onModuleInit()`, while other replicas hold locks. Any module may be the first to run.
+  // An app may clear its cache in `onModuleInit()`, while other replicas hold locks. So the stores must be wrapped
+  // before any such hook runs. Any module may be initialized first, so each one gets this hook.
   let hasRun = false;
   const onModuleInit = (): void => {
     if (!hasRun) wrapNewStores();
@@ -102,7 +111,7 @@ export function protectFromCaches(modules: ModulesContainer, options: ResolvedOp
   const provider = { provide: Symbol('nestjs-redis-lock:caches'), useValue: { onModuleInit } };
   for (const module of modules.values()) module.addProvider({ ...provider });
 
-  // The app's own hooks may have added a store.
+  // Search once more after startup, because the app's own lifecycle hooks may have added a store.
   const app = AppLifecycle.of(modules);
   app.start.whenStarted(() => {
     wrapNewStores();
@@ -136,7 +145,10 @@ function cachesIn(value: unknown, keyv?: Keyv): Cache[] {
   return kind === undefined ? [] : [{ store: value as CacheStore, kind, keyv }];
 }
 
-/** Each lock module adds its own wrapper, around those of the others. */
+/**
+ * Makes the store's `clear()` skip this lock module's keys, and returns false if that is impossible. With several lock
+ * modules, each one wraps the store's method again.
+ */
 function tryWrap({ store, kind }: Cache, options: ResolvedOptions): boolean {
   const getClients = findMethod(store, kind.clientsMethod);
   if (getClients === undefined) return false;
@@ -158,14 +170,17 @@ function tryWrap({ store, kind }: Cache, options: ResolvedOptions): boolean {
   return Reflect.defineProperty(store, kind.clientsMethod, { value, writable: true, configurable: true });
 }
 
-/** Keyv stores JSON objects by default. A serializer, compression or encryption can change that. */
+/**
+ * True if this Keyv stores its entries as JSON objects, which is the default. A custom serializer, compression or
+ * encryption can change that, so this encodes a sample entry to find out.
+ */
 async function writesJson(keyv: Keyv | undefined): Promise<boolean> {
   try {
     const entry = { value: 'sample' };
     const stored = await (keyv?.encode?.(entry) ?? keyv?.serializeData?.(entry));
     return typeof stored === 'string' && stored.startsWith('{');
   } catch {
-    // The app's serializer only accepts the app's own values.
+    // A custom serializer may reject the sample, because it only accepts the app's own values.
     return false;
   }
 }

@@ -1,9 +1,9 @@
 /*
- * Runs each gateway message in its `Arrival`, so that messages request their locks in the order in which they came.
+ * Makes gateway messages request their locks in the order in which they arrived, by running each in an `Arrival`.
  *
- * The WebSocket adapter is the only place that every message passes. From 12.7.3 on, Nest skips the interceptor step of
- * a gateway handler that has no interceptor. Adding one would lose work: behind an interceptor, a handler only runs if
- * its client is still connected once the guards have finished.
+ * This patches the WebSocket adapter, which is the only place that every message passes. Since 12.7.3, Nest skips the
+ * interceptor step for a gateway handler without interceptors. Adding an interceptor would lose messages: Nest then
+ * only runs the handler if its client is still connected once the guards have finished.
  */
 import type { WebSocketAdapter, WsMessageHandler } from '@nestjs/common';
 import { ApplicationConfig, type ModulesContainer } from '@nestjs/core';
@@ -54,7 +54,8 @@ function wrapAdapter(adapter: WebSocketAdapter): void {
 function withArrival(handler: WsMessageHandler): WsMessageHandler {
   const callback: WsMessageHandler['callback'] = (...args: unknown[]) => {
     const arrival = new Arrival();
-    // Even the first message of a burst gets the marker, because it may be behind others after a wait.
+    // The first message of a burst is not behind any other yet. It still needs its `Arrival` in the async context,
+    // because it may end up behind others after a wait (see `rejoinAfterWaits()`).
     const pending = Promise.resolve(runWithMarker(arrival, () => handler.callback(...args)));
     return pending.then((result) => subscribedInArrival(arrival, result));
   };
@@ -62,8 +63,9 @@ function withArrival(handler: WsMessageHandler): WsMessageHandler {
 }
 
 /**
- * Several messages may wait for one thing, such as a login in a guard or in the factory of a request-scoped provider.
- * They then continue together, so they take new positions after their guards and before their interceptors.
+ * Several messages may await the same promise, such as a login in a guard or in a request-scoped provider's factory.
+ * They then resume together, like a new burst. So each message's `Arrival` takes a new position after its guards, and
+ * again before its interceptors.
  */
 function rejoinAfterWaits(modules: ModulesContainer): void {
   const { guardsConsumer: guards, interceptorsConsumer: interceptors } = consumersOf(modules);
@@ -75,7 +77,8 @@ function rejoinAfterWaits(modules: ModulesContainer): void {
     const arrival = call.includes('ws') ? currentArrival() : undefined;
     if (arrival === undefined) return verdict;
 
-    // This runs before Nest continues, because Nest awaits the same promise later. Nest also handles its rejection.
+    // `rejoin` runs before Nest continues, because Nest only awaits this promise later. Catching a rejection here hides
+    // nothing, because Nest handles it too.
     const rejoin = (): void => arrival.rejoin();
     Promise.resolve(verdict).then(rejoin, rejoin);
     return verdict;

@@ -1,20 +1,21 @@
 /*
- * A view of a cache's node-redis or iovalkey client in which the keys of a lock module do not exist.
+ * Wraps a cache's node-redis or iovalkey client so that it does not see a lock module's keys. Clearing the cache
+ * through that client then *spares* those keys.
  *
- * A lock's other keys, such as its queue, are recognized by their names (see stores/redis/redis-keys.ts). The name of a
- * lock is not enough: a cache key may begin with the lock prefix, and with `keyPrefix: ''` every key does. So the value
- * decides about those keys.
+ * A lock's helper keys, such as its queue, are recognized by their names (see stores/redis/redis-keys.ts). The lock key
+ * itself is recognized by its value. Its name is not enough: a cache key may also begin with the lock prefix, and with
+ * `keyPrefix: ''` every key does.
  */
 import { isOwner } from '../../engine/lease/value-generator.js';
 import { permitsPrefixOf } from '../../engine/store/permits.js';
 
-/** Covers the longest owner token, without loading a large cache entry. */
+/** How much of a key's value to read: enough for the longest owner token, but not all of a large cache entry. */
 const VALUE_START_BYTES = 200;
 
 /** The default `clearBatchSize` of @keyv/redis. */
 const FLUSH_BATCH = 1_000;
 
-/** Marks the keys of a lock module that are not locks. */
+/** The character in the names of a lock module's helper keys, such as queues. Lock keys do not contain it. */
 const SEPARATOR = '\u001f';
 
 /** Begins the value of a lock that is reserved for a waiter (see stores/scripts/lock-format.ts). */
@@ -35,7 +36,7 @@ interface ValkeyClient {
 
 export type CacheClient = NodeRedisClient | ValkeyClient;
 
-/** Removes the spared keys from a list. */
+/** Removes the lock module's keys from a list of key names. */
 type Filter = (names: readonly string[]) => Promise<string[]>;
 
 export interface SparedKeys {
@@ -47,7 +48,10 @@ export interface SparedKeys {
   readonly isCacheJson: boolean;
 }
 
-/** The view lists no spared keys, and its `flushDb()` deletes all others. The client is not changed. */
+/**
+ * Returns a Proxy for `client` whose `scan()`, `keys()` and `flushDb()` skip the lock module's keys. `client` itself is
+ * not changed.
+ */
 export function sparingClient(client: CacheClient, readSpared: () => Promise<SparedKeys>): CacheClient {
   const filter: Filter = async (names) => {
     const spared = await readSpared();
@@ -60,7 +64,7 @@ export function sparingClient(client: CacheClient, readSpared: () => Promise<Spa
     get(_, key) {
       if (Object.hasOwn(replaced, key)) return Reflect.get(replaced, key) as unknown;
 
-      // The client has private fields, which its methods would not find on a Proxy.
+      // Bind methods to the real client, because they use private fields, which they cannot reach through a Proxy.
       const member: unknown = Reflect.get(client, key);
       return typeof member === 'function' ? (member.bind(client) as unknown) : member;
     },
@@ -88,7 +92,7 @@ function nodeRedisMethods(client: NodeRedisClient, filter: Filter): object {
     let cursor = '0';
     do {
       const page = await scan(cursor, { COUNT: FLUSH_BATCH });
-      // A Cluster node refuses a command with keys from several slots.
+      // Delete the keys one by one, because a Cluster node refuses a command with keys from several slots.
       await Promise.all(page.keys.map((name) => send(client, 'UNLINK', name)));
       cursor = String(page.cursor);
     } while (cursor !== '0');
@@ -105,15 +109,20 @@ async function mustSpare(client: CacheClient, name: string, spared: SparedKeys):
 
   const value = await readValueStart(client, name);
   if (value === undefined) return false;
-  // A lock that was released since the scan may have a new holder by the time it would be deleted.
+  // An empty value means that the key has gone since the scan. Skip it too: it may be a lock that was just released,
+  // and that has a new holder by the time it would be deleted.
   if (value === '' || isLockValue(value)) return true;
 
-  // Another program may hold the lock, with any value and an expiry. Only a cache's known format rules out an entry.
+  // Another program may hold a lock under this prefix, with any value. Skip the key if it has an expiry, and cannot be
+  // a cache entry. That is only known if the cache writes JSON objects, and this value is not one.
   const isForeignValue = isCacheJson && !value.startsWith('{');
   return isForeignValue && Number(await send(client, 'PTTL', name)) !== -1;
 }
 
-/** True for the quorum marker, and for a lock's other keys, which have a hash tag between the two prefixes. */
+/**
+ * True for the quorum marker, and for a lock's helper keys, such as its queue. Their names have a Cluster hash tag
+ * between `clientPrefix` and `prefix`.
+ */
 function isHelperKey(name: string, clientPrefix: string, prefix: string): boolean {
   if (name.startsWith(clientPrefix + prefix + SEPARATOR)) return true;
   return name.startsWith(clientPrefix) && name.includes(`}${prefix}`) && name.includes(SEPARATOR);
@@ -134,7 +143,10 @@ async function readValueStart(client: CacheClient, name: string): Promise<string
   }
 }
 
-/** Sends a raw command. A scan returns full names, to which the client's methods would add its `keyPrefix` again. */
+/**
+ * Sends a raw command. `SCAN` returns full key names, and the client's normal methods would add its `keyPrefix` to them
+ * a second time.
+ */
 function send(client: CacheClient, ...command: string[]): Promise<unknown> {
   if ('call' in client) return client.call(...command);
 
