@@ -5,10 +5,10 @@ import { transportOf } from './transports.js';
 
 type Listener = (...args: unknown[]) => void;
 
-/** The events by which a connection reports that its client has left, with their arguments. */
+/** The events that a connection emits when its client disconnects, with each event's arguments. */
 type LastEvents = Readonly<Record<string, readonly unknown[]>>;
 
-/** What Node's request has. A serverless adapter may imitate only a part of it. */
+/** The members of Node's `IncomingMessage` that are read here. A serverless adapter's request may lack any of them. */
 interface Request {
   readonly aborted?: boolean;
   readonly errored?: Error | null;
@@ -17,18 +17,18 @@ interface Request {
 
 const OF_NODE: LastEvents = { close: [] };
 const OF_GRPC: LastEvents = { cancelled: [], close: [] };
-/** 1006 is the code for a connection that has ended without a close frame. The real code is not public. */
+/** 1006 is the close code for a connection that ended without a close frame. The socket keeps the real code private. */
 const OF_WEBSOCKET: LastEvents = { close: [1006, Buffer.alloc(0)] };
-/** Any other event of such a socket is a message of the app, even `close`. */
+/** No `close` here: on a Socket.IO socket, any other event is one of the app's own messages, even one named `close`. */
 const OF_SOCKET_IO: LastEvents = { disconnecting: ['transport close'], disconnect: ['transport close'] };
 
-/** A request passes here once for each of its locks. */
+/** The emitters that are already patched. A request with several locks calls `replayMissedClose()` once for each. */
 const replaying = new WeakSet<EventEmitter>();
 
 /**
- * Call this when a request gets its lock after its client has left. The handler then starts after the connection's last
- * events. A handler that waits for one of them, as a long poll does, would hold its lock for ever. So listeners that
- * come too late get the event anyway.
+ * Call this if a client has disconnected while its request waited for a lock. The handler then starts after the
+ * connection has emitted `close`. A handler that waits for that event, as a long poll does, would hold its lock
+ * forever. So this makes the connection replay its closing events to each listener that is added later.
  */
 export function replayMissedClose(execution: ExecutionContext): void {
   const call = grpcCallOf(execution);
@@ -48,12 +48,18 @@ function replayOnNodeStreams(connection: object | undefined): void {
 
   const { req: request } = (connection ?? {}) as { readonly req?: Request };
   if (request?.socket?.destroyed === true) replay(request.socket, OF_NODE);
-  // A request whose body was read has closed long before, also without a lock.
+  // Only replay the request's events if it was aborted. A request whose body was read completely emits `close` at that
+  // point, so the handler would have missed that event even without a lock.
   if (request?.aborted !== true) return;
   replay(request, { ...OF_NODE, aborted: [], ...(request.errored && { error: [request.errored] }) });
 }
 
-/** Node's `newListener` event is of no use here, because Socket.IO throws if it is emitted. `once()` calls `on()`. */
+/**
+ * Patches the emitter so that each new listener for one of the `events` is called once, in a microtask.
+ *
+ * Node's `newListener` event cannot be used for this, because Socket.IO throws if it is emitted. `once()` needs no
+ * patch, because it calls `on()`.
+ */
 function replay(emitter: unknown, events: LastEvents): void {
   if (!isEmitter(emitter) || replaying.has(emitter)) return;
   replaying.add(emitter);
@@ -72,7 +78,10 @@ function isEmitter(value: unknown): value is EventEmitter {
   return value instanceof EventEmitter;
 }
 
-/** Removes the listener first, because the real event may not have been emitted yet. */
+/**
+ * Calls the listener, unless it has been removed. Removes it first, so that it does not run a second time if the real
+ * event is still to come.
+ */
 function callOnce(emitter: EventEmitter, event: string, listener: Listener, args: readonly unknown[]): void {
   if (!emitter.rawListeners(event).includes(listener)) return;
 

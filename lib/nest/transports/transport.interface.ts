@@ -24,7 +24,7 @@ export interface KeyRoot {
 /** What responses, sockets and gRPC calls have in common. */
 export interface Closable {
   readonly destroyed?: boolean;
-  /** An HTTP/2 response has no `destroyed`, but its stream has. */
+  /** An HTTP/2 response has no `destroyed` property, so `stream.destroyed` is used instead. */
   readonly stream?: { readonly destroyed: boolean };
   once(event: 'close', listener: () => void): unknown;
 }

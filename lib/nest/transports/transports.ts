@@ -35,7 +35,10 @@ export function hasWaitingClient(execution: ExecutionContext): boolean {
   return transportOf(execution) !== undefined && !handlesEvents(execution.getHandler());
 }
 
-/** Whether a disconnect explains an unsubscribe. In an ordinary HTTP or GraphQL request, only a timeout or the like does. */
+/**
+ * Call this when a handler's Observable was unsubscribed. True if the reason is that the client has disconnected. That
+ * is never so for an ordinary HTTP or GraphQL request, which only something like a timeout interceptor unsubscribes.
+ */
 export function isUnsubscribedByDisconnect(execution: ExecutionContext): boolean {
   const transport = transportOf(execution);
   if (transport !== ws && transport !== rpc && !isEventStream(execution.getHandler())) return false;
@@ -43,7 +46,7 @@ export function isUnsubscribedByDisconnect(execution: ExecutionContext): boolean
   return transport?.hasClientLeft?.(execution) ?? isDisconnected(execution);
 }
 
-/** Whether the client's connection has closed. Some transports never show that. */
+/** True if the client's connection has closed. Always false for a transport that does not expose its connection. */
 export function isDisconnected(execution: ExecutionContext): boolean {
   const connection = transportOf(execution)?.connectionOf(execution);
   return (connection?.destroyed ?? connection?.stream?.destroyed) === true;
