@@ -11,34 +11,43 @@ import { prefixHasMissingValue } from './lock-keys.js';
 import type { ResolvedOptions } from './module-options.js';
 
 /*
- * One rule: each setting that names a server, a database or a prefix has to agree with where the locks are. Otherwise
- * environments that look separate share their locks, and take each other's ticks. Applying such a setting would move the
- * locks in the middle of a deploy, so the app has to choose.
+ * Refuses options that name a server, a database or a prefix which the locks do not actually use. For example, ioredis
+ * ignores `database: 3`, because its option is called `db`. Environments that look separate would then share their
+ * locks, and take each other's job ticks.
+ *
+ * The module does not simply apply such a setting, because that would move the locks in the middle of a deploy. The app
+ * has to choose.
  */
 
-/** The default prefixes of BullMQ and Keyv. They are the same in each environment, so they separate none. */
+/**
+ * The default prefixes of BullMQ and Keyv. They are the same in every environment, so they cannot be meant to separate
+ * environments, and may be ignored.
+ */
 const OF_OTHER_LIBRARY = /^\{?(?:bull|keyv)\}?:?$/u;
 
 const MOVE_THEM = 'To move them, first stop all processes, because old and new ones would not exclude each other. Then';
 
-/** Where the locks are. */
+/** The servers, database and prefix that the locks actually use. */
 interface Location {
   readonly endpoint: Endpoint;
-  /** The module's `keyPrefix`, which follows that of the client. */
+  /** The module's `keyPrefix`. In a Redis key, it comes after the client's own prefix. */
   readonly keyPrefix: string;
-  /** Whether the app has chosen a prefix for its locks. A `prefix` or `namespace` then belongs to its cache or queue. */
+  /**
+   * True if the app has set a `keyPrefix` for its locks. A `prefix` or `namespace` setting is then assumed to be meant
+   * for its cache or queue.
+   */
   readonly hasOwnPrefix: boolean;
   readonly servers: readonly Place[];
-  /** The parts of all servers, such as `port=6379`. */
+  /** Every server's host, port, database and so on, as strings such as `port=6379`, for quick lookup. */
   readonly parts: ReadonlySet<string>;
 }
 
 type Conflict = readonly [part: Part, value: string];
 
 /**
- * @param besideFactory - the options of `forRootAsync()` that Nest drops.
- * @throws {RedisLockOptionsError} when a setting names another place than that of the locks, or asks for TLS that their
- *   connection lacks. Also when their prefix seems to come from a variable that is not set.
+ * @param besideFactory - the unknown options next to the factory in `forRootAsync()`, which Nest drops.
+ * @throws {RedisLockOptionsError} when a setting names a server, database or prefix that the locks do not use, or asks
+ *   for TLS that their connection lacks. Also when their prefix seems to come from a variable that is not set.
  */
 export function assertLocation(
   given: RedisLockModuleOptionsInput,
@@ -49,7 +58,7 @@ export function assertLocation(
   const hasOwnPrefix = given.keyPrefix !== undefined || clientPrefixes.length > 0;
   const location = toLocation(endpoint, keyPrefix, hasOwnPrefix);
   assertNoClusterDatabase(location);
-  // No cache or queue reads what is beside this module's factory.
+  // A `prefix` or `namespace` next to this module's factory cannot be meant for a cache or a queue, so always check it.
   for (const setting of besideFactory) assertSetting(setting, { ...location, hasOwnPrefix: false });
 
   // The servers of a quorum may differ in their databases, so each is compared with its own settings.
@@ -59,7 +68,7 @@ export function assertLocation(
     for (const setting of findSettings(connection)) assertSetting(setting, ofServer);
   }
 
-  // No other environment can see the locks in memory.
+  // In-memory locks are not shared with other environments, so their prefix does not matter.
   if (endpoint.kind === 'memory') return;
   assertPrefixIsSet('keyPrefix', keyPrefix);
   for (const prefix of clientPrefixes) assertPrefixIsSet('connection.keyPrefix', prefix);
@@ -97,9 +106,13 @@ function assertAgrees(setting: Setting, location: Location): void {
   throw new RedisLockOptionsError({ option: setting.path, message });
 }
 
-/** The parts in which the first wrong place of the setting differs from the closest server. */
+/**
+ * Compares a setting with the servers that the locks use. Returns the parts, such as the port or the database, in which
+ * it differs from the most similar server. If the setting names several places, the first mismatch is returned.
+ */
 function conflictsOf({ name, value }: Setting, { servers, parts, keyPrefix, hasOwnPrefix }: Location): Conflict[] {
-  // Performance: otherwise the address of each Cluster node would be compared with that of every other.
+  // Performance: return early if a server has exactly this value. Otherwise, each node of a Cluster would be compared
+  // with every other node.
   const isPlain = typeof value === 'string' || typeof value === 'number';
   if (isPlain && parts.has(`${name}=${value}`)) return [];
 
@@ -136,7 +149,10 @@ function howToMove({ path, name }: Setting, part: Part, { endpoint, keyPrefix }:
   );
 }
 
-/** ioredis sends `SELECT` to each node, and stays in database 0 when Redis refuses it. */
+/**
+ * Refuses a `db` other than 0 on a Cluster. ioredis would send `SELECT` to each node, and would silently stay in
+ * database 0 when Redis refuses it.
+ */
 function assertNoClusterDatabase({ endpoint, keyPrefix }: Location): void {
   const db = endpoint.kind === 'cluster' ? endpoint.read().db : undefined;
   if (!Number(db)) return;

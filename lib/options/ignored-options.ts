@@ -10,10 +10,13 @@ import { findLocationName, isSamePart } from './named-location.js';
 import { CLIENT_SYNONYMS, findSimilarName, LOCK_SYNONYMS } from './similar-name.js';
 
 /*
- * Lists the settings beside the factory and in `connection`. One that names another place for the locks stops the app
- * (see `ignored-location.ts`), and so does one that asks for TLS that the connection lacks (see `ignored-tls.ts`). A
- * warning is for this module's own options in the wrong place, and for other clients' names for the location, the login
- * and TLS. All other options in `connection` are left to ioredis.
+ * Finds options that may have no effect, in `connection` and next to the `forRootAsync()` factory. Then:
+ *
+ * - The app fails to start if such an option names a server, database or prefix that the locks do not use (see
+ *   `ignored-location.ts`), or asks for TLS that the connection lacks (see `ignored-tls.ts`).
+ * - A warning is logged for this module's own options in the wrong place, and for address, login and TLS options under
+ *   another client's name, such as `user` instead of `username`.
+ * - All other options in `connection` are left to ioredis.
  *
  * Many apps pass one configuration to their cache, their queues and this module. An option may be right for those, so a
  * remedy that would change the locks first advises leaving it out.
@@ -21,14 +24,14 @@ import { CLIENT_SYNONYMS, findSimilarName, LOCK_SYNONYMS } from './similar-name.
 
 /** An option that may have no effect, because it is misnamed, misplaced or overridden. */
 export interface Setting {
-  /** Its name and its place, as the subject of a sentence. */
+  /** Describes the option at the start of a message, as in `Option "database" in "connection"`. */
   readonly option: string;
   /** Its full name, such as `connection.database`. */
   readonly path: string;
   readonly name: string;
   /** May contain a password. */
   readonly value: unknown;
-  /** The advice for the warning. Undefined if there is no reason for one. */
+  /** The advice to put into the warning. `undefined` if the option needs no warning. */
   readonly remedy?: string | undefined;
 }
 
@@ -81,7 +84,7 @@ export function findSettingsBesideFactory(options: object): Setting[] {
   }));
 }
 
-/** The settings to warn about. Servers that have the same mistake count once. */
+/** Returns the settings to warn about. If several servers have the same mistake, it is listed once. */
 export function ignoredAmong(settings: readonly Setting[]): IgnoredOption[] {
   const ignored = settings.flatMap(({ option, remedy }) => (remedy === undefined ? [] : { option, remedy }));
   return [...new Map(ignored.map((each) => [each.option, each])).values()];
@@ -102,7 +105,7 @@ function remedyBesideFactory(name: string): string {
 }
 
 /**
- * A client of the app is not searched.
+ * Lists the settings in the `connection` option. Returns none if the app has passed its own client.
  *
  * @param connection - the option `connection`, which has passed its checks.
  */
@@ -142,7 +145,10 @@ function inEntries(entries: readonly Entry[], path: string): Setting[] {
   return entries.filter(([name, value]) => !isFiller(name, value)).map((entry) => settingIn(path, entry));
 }
 
-/** A configuration that also serves Sentinels or a socket has the default host and port, or unusable ones, beside those. */
+/**
+ * True for a `host` or `port` that is only a placeholder: `localhost`, 6379, or an invalid value. A configuration for
+ * Sentinels or a Unix socket often has those too, and they do not mean that the app wants another server.
+ */
 function isFiller(name: string, value: unknown): boolean {
   if (name !== 'host' && name !== 'port') return false;
 
@@ -182,7 +188,7 @@ function inAddress(address: string, path: string): Setting[] {
 
 function remedyInConnection(name: string): string | undefined {
   const meant = findSimilarName(name, Object.keys(CLIENT_SYNONYMS), CLIENT_SYNONYMS);
-  // Both ioredis and this module have a `commandTimeout`.
+  // `commandTimeout` is one of this module's options. But ioredis has it too, so it is not misplaced in `connection`.
   if (meant === name || name === 'commandTimeout') return undefined;
 
   if (meant !== undefined) return passInstead(`ioredis's "${meant}" option`);
@@ -192,7 +198,10 @@ function remedyInConnection(name: string): string | undefined {
   return undefined;
 }
 
-/** The replacement must not override a value that the locks use, as `ssl: false` would do to `tls`. */
+/**
+ * Advises leaving the option out, and only passing `replacement` if the locks lack that setting. Simply renaming the
+ * option could override a value that they use: `ssl: false` would become `tls: false`.
+ */
 function passInstead(replacement: string): string {
   return `${LEAVE_IT_OUT}. If the locks need this setting and do not have it yet, pass ${replacement}`;
 }
@@ -205,7 +214,7 @@ function advise(change: string, effect: string | undefined): string {
   return `${LEAVE_IT_OUT}, unless it is meant to ${effect}. In that case, ${clause}`;
 }
 
-/** Also leaves out the options that are `undefined` or `null`. */
+/** Returns the entries of `options`, except those in `names` and those that are `undefined` or `null`. */
 function entriesExcept(options: object, names: readonly string[]): Entry[] {
   return Object.entries(options).filter(([name]) => !names.includes(name) && isSet(options, name));
 }

@@ -27,7 +27,10 @@ export function assertTls({ option, path, name, value }: Setting, endpoint: Endp
   throw new RedisLockOptionsError({ option: path, message });
 }
 
-/** Also searches the settings that describe a connection, such as `socket` and `url`. */
+/**
+ * True if the option asks for TLS, as `ssl: true` or a `rediss://` URL does. Also searches nested connection settings,
+ * such as `socket` and `url`.
+ */
 function asksForTls(name: string, value: unknown, parents: readonly unknown[] = []): boolean {
   const hasTlsScheme = typeof value === 'string' && TLS_SCHEME.test(trimAndUnquote(value));
   if (name.toLowerCase() === 'scheme') return hasTlsScheme;

@@ -12,7 +12,10 @@ const MAX_SAFE_LENGTH = Math.floor(MAX_KEY_BYTES / 3);
  */
 const MISSING_VALUE = /\[object |(?<![\p{L}\p{N}_\s])(?:undefined|null|NaN)(?![\p{L}\p{N}_\s@]|(?<!-\w+)-\p{L})/u;
 
-/** Recent keys that match one of these patterns although each of their parts was valid, such as `article:what-is-null`. */
+/**
+ * Recent keys that look as if they had a missing value, although each part was checked when the key was built. An
+ * example is `article:what-is-null`.
+ */
 const trustedKeys = new Set<string>();
 const MAX_TRUSTED_KEYS = 1_000;
 
@@ -68,12 +71,18 @@ export function assertFewKeys(keys: readonly unknown[]): readonly unknown[] {
   );
 }
 
-/** Whether a missing value or an object seems to be part of a key prefix. A prefix from the `lockKey` tag has none. */
+/**
+ * True if a key prefix seems to contain an unset value or an object, as in `undefined:lock:`. Always false for a prefix
+ * from the `lockKey` tag, which has already checked each part.
+ */
 export function prefixHasMissingValue(prefix: string): boolean {
   return looksUnset(prefix) && !trustedKeys.has(prefix);
 }
 
-/** A prefix has no text from clients, so `undefinedlock:` counts too, and so does a variable that nothing has expanded. */
+/**
+ * Stricter than the check for keys, because a prefix never contains client input. It also matches `undefined` inside a
+ * word, as in `undefinedlock:`, and an unexpanded `${VARIABLE}`.
+ */
 function looksUnset(prefix: string): boolean {
   return MISSING_VALUE.test(prefix) || prefix.includes('undefined') || prefix.includes('${');
 }

@@ -1,4 +1,5 @@
-// Reads the place that a setting names for the locks, whichever client or library the setting was written for.
+// Works out which *place* (server, database and prefix) a setting names, whichever client or library the setting was
+// written for. ignored-location.ts compares that with the place that the locks actually use.
 import { trimAndUnquote } from '../engine/util/trim-and-unquote.js';
 import { printValue } from '../errors/print-value.js';
 import type { Endpoint, ServerOptions } from '../stores/connection/endpoint.js';
@@ -10,8 +11,8 @@ import { comparableHost } from './connection/same-server.js';
 import { faultOfAddress, tidyHost } from './connection/server-address.js';
 
 /**
- * The parts of a place, with the names that settings have for them. A `namespace` is a prefix under a name that caches
- * and queues use for their own keys.
+ * The parts of a place, each with the option names that Redis clients use for it. A `namespace` is a prefix too, but it
+ * is listed separately, because those names may be meant for a cache or a queue.
  */
 const NAMES_BY_PART = {
   host: ['host', 'hostname'],
@@ -32,7 +33,10 @@ const CONNECTION_NAMES = `client clients cluster config connection connectionStr
   /\s+/u,
 );
 
-/** Under these names, a single word is a switch or a choice, as in `cluster: '0'` or `client: 'ioredis'`. */
+/**
+ * For these options, a single word is a flag or a choice instead of a host, as in `cluster: '0'` or
+ * `client: 'ioredis'`.
+ */
 const SWITCH_NAMES = ['client', 'cluster', 'config', 'nodes', 'redis', 'sentinels'];
 
 const ALL_NAMES = [...HOST_NAMES, ...CONNECTION_NAMES, ...Object.values(NAMES_BY_PART).flat()];
@@ -44,21 +48,25 @@ const SINGLE_WORD = /^(?:[01]|[a-z][\w-]*)$/iu;
 
 const MEMORY = 'memory:';
 
-/** Stands for the host of an invalid address. It equals no host, and is not printed. */
+/**
+ * The placeholder for the host of an address that cannot be parsed. It never equals a real host, and is never printed.
+ */
 const UNREADABLE = '?';
 
 export type Part = keyof typeof NAMES_BY_PART;
 
-/** One server, database and prefix, or some parts of that. */
+/** A server, database and prefix. A setting may name only some of these parts. */
 export type Place = Readonly<Partial<Record<Part, string>>>;
 
-/** The usual spelling of a setting that can name a place, such as `url` for `REDIS_URL`. */
+/** If an option can name a place, returns its standard name, such as `url` for `REDIS_URL`. Otherwise `undefined`. */
 export function findLocationName(name: string): string | undefined {
   const find = (word: string): string | undefined => findSimilarName(word, ALL_NAMES, {});
   return find(name) ?? find(name.replace(/^(?:redis|lock)/iu, ''));
 }
 
-/** Returns an empty list if the setting is about something else, or has no value. */
+/**
+ * Returns the places that a setting names. The list is empty if the setting is about something else, or has no value.
+ */
 export function placesNamedBy(name: string, value: unknown, parents: readonly unknown[] = []): Place[] {
   const known = findLocationName(name);
   if (known === undefined || parents.includes(value)) return [];
@@ -75,17 +83,21 @@ export function placesNamedBy(name: string, value: unknown, parents: readonly un
   if (part !== undefined || typeof value !== 'object' || value === null) return [];
   if (hasMethods(value, 'duplicate') || !isPlainObject(value)) return placesOfConnection(value) ?? [];
 
-  // A `name` only names a master beside Sentinels. Elsewhere, it is a label.
+  // Next to `sentinels`, `name` is the name of the master. Anywhere else, it is only a label.
   const nameOf = (key: string): string => (key === 'name' && 'sentinels' in value ? 'master' : key);
   return Object.entries(value).flatMap(([key, inner]) => placesNamedBy(nameOf(key), inner, [...parents, value]));
 }
 
-/** A URL also names its default port and database. A shorter address only names the parts that it has. */
+/**
+ * Returns the places in an address string. A full URL implies the default port and database if it has none. A short
+ * form such as `host:6380` only names the parts that it spells out.
+ */
 function placesOfAddress(name: string, text: string): Place[] {
   if (SWITCH_NAMES.includes(name) && SINGLE_WORD.test(trimAndUnquote(text))) return [];
 
   const places = placesOfConnection(text);
-  // Under other names, a single word may be a password.
+  // The text is not a valid address. Only an option such as `server` may be a bare host name. In any other option, the
+  // text may be a password, so it must not be printed.
   if (places === undefined) return [{ host: HOST_NAMES.includes(name) ? text : UNREADABLE }];
 
   const isWhole = text.includes('//') || isMemory(text);
@@ -101,7 +113,7 @@ function placesOfConnection(connection: unknown): Place[] | undefined {
   }
 }
 
-/** A place for each server, Sentinel or start node. Its `keyPrefix` is that of the client. */
+/** Returns a place for each server, Sentinel or Cluster start node. `keyPrefix` is the client's, not the module's. */
 export function placesOf(endpoint: Endpoint): Place[] {
   if (endpoint.kind === 'memory') return [{ host: MEMORY }];
   if (endpoint.kind === 'quorum') return endpoint.nodes.flatMap(placesOf);
@@ -122,7 +134,7 @@ export function placesOf(endpoint: Endpoint): Place[] {
   }));
 }
 
-/** Whether two texts are spellings of one value. */
+/** True if two strings mean the same value for this part, such as the hosts `localhost` and `127.0.0.1`. */
 export function isSamePart(part: Part, one: string, other: string | undefined): boolean {
   if (other === undefined) return false;
   if (part === 'keyPrefix' || part === 'namespace') return one === other;
@@ -142,7 +154,10 @@ const LABELS: Readonly<Record<Part, string>> = {
   namespace: 'prefix',
 };
 
-/** Leaves out a value that may contain a password, as a malformed address does. */
+/**
+ * Describes a part for an error message, as in `the database 3`. If the value may contain a password, as a malformed
+ * address may, the result is only `another host` or the like.
+ */
 export function describePart(part: Part, text: string): string {
   const isPrefix = LABELS[part] === 'prefix';
   const isAddress = part === 'host' || part === 'port';

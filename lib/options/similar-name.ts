@@ -11,7 +11,7 @@ export const LOCK_SYNONYMS: Synonyms = {
 /** A job never waits for its lock, so its timeout is a limit on its run. */
 export const JOB_SYNONYMS: Synonyms = { ...LOCK_SYNONYMS, maxHold: ['timeout', 'timeoutMs'] };
 
-/** The ioredis options for the location, the login and TLS, with the names that other clients have for them. */
+/** The ioredis options for the server, database, prefix, login and TLS, each with its names in other Redis clients. */
 export const CLIENT_SYNONYMS: Synonyms = {
   db: ['database', 'dbIndex'],
   host: ['hostname', 'address', 'server'],

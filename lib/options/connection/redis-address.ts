@@ -37,7 +37,7 @@ const HOW_TO_WRITE = {
   cli: `${ONE_ADDRESS}. For several servers, repeat --url, and pass --sentinel NAME, --cluster or --quorum`,
 };
 
-/** The parser does not say which part of a URL is wrong, so this covers the usual causes. */
+/** The advice for a malformed URL. `new URL()` does not say which part is wrong, so this covers the usual causes. */
 const CHECK_URL = joinRemedies(
   'encode its user and password with encodeURIComponent(), which turns # into %23',
   'check that it has a host, that its port is a number up to 65535, and that its variables are set and expanded',
@@ -93,8 +93,10 @@ export function readServer(server: number | string | object, option: string): Re
 }
 
 /**
- * Lists the settings that `parseAddress()` may drop from a valid address. In the query, a later option or the rest of
- * the URL may override an option. The path may have a word in place of the database, or a namespace after it.
+ * Lists the parts of a valid address that `parseAddress()` may ignore, so that the caller can check them.
+ *
+ * - `inQuery`: all query options. A later option, or another part of the URL, may override one.
+ * - `restOfPath`: the path without the database number, such as `cache` in `/0/cache` or `/cache`.
  */
 export function listSettings(text: string): { restOfPath: string; inQuery: [name: string, value: string][] } {
   const address = trimAndUnquote(text);
@@ -122,7 +124,8 @@ function readAddress(text: string, option: string): RedisOptions {
     throw wrongOption(option, 'a string that is not a Redis URL', HOW_TO_WRITE);
   }
 
-  // Without its slashes, a scheme would pass as a user, and the connection would lose its TLS.
+  // A URL without its `//`, such as `rediss:secret@host`, would be parsed with `rediss` as the user name, and would
+  // connect without TLS.
   const lacksSlashes = !URL_START.test(text) && /^(?:rediss|valkeys):|^(?:redis|valkey):.*@/iu.test(text);
   if (lacksSlashes) throw wrongOption(option, 'a URL without its //', HOW_TO_WRITE);
 
@@ -141,7 +144,8 @@ function parseUrl(text: string): UrlParts | undefined {
   const [start = '', scheme = 'redis'] = URL_START.exec(text) ?? [];
   const rest = text.slice(start.length);
 
-  // An empty variable leaves `host:`, which the parser would take for the default port.
+  // An empty port variable turns `host:${PORT}` into `host:`. Refuse that, because `new URL()` would accept it, and the
+  // default port would be used.
   if (/^[^/?#]*:\s*(?:[/?#]|$)/u.test(rest)) return undefined;
 
   try {
@@ -155,7 +159,7 @@ function parseUrl(text: string): UrlParts | undefined {
       host: tidyHost(decodeURIComponent(url.hostname)),
       port: url.port,
       path: decodeURIComponent(url.pathname.slice(1)),
-      // This also drops the second `?` of `${base}?${other.search}`.
+      // `slice(1)` drops one `?` and `URLSearchParams` another, so the `??` from `${base}?${other.search}` works too.
       query: new URLSearchParams(url.search.slice(1)),
     };
   } catch {
@@ -164,14 +168,18 @@ function parseUrl(text: string): UrlParts | undefined {
   }
 }
 
-/** The parser would drop a tab from a password, and reject the spaces that an env file leaves around a host or port. */
+/**
+ * Removes the spaces that an env file may leave around the port, and percent-encodes all other whitespace. `new URL()`
+ * would silently drop a tab from a password, and would reject spaces around a host or port.
+ */
 function withoutWhiteSpace(text: string): string {
   return text.replace(/^([^/?#]*:)\s*(\d+)\s*(?=[/?#]|$)/u, '$1$2').replace(/\s/gu, encodeURIComponent);
 }
 
 /**
- * Whether another host follows the one that the parser found. A password with `/`, `?` or `#` has that effect:
- * `redis://u:12#b@host` parses as the host `u`. So does a list, as in `redis://a/0,b/0`.
+ * True if `new URL()` has ended the host too early, so that the real host or a second one comes after it. That happens
+ * if a password has an unencoded `/`, `?` or `#`: `redis://u:12#b@host` parses as the host `u`. It also happens with a
+ * list of hosts, as in `redis://a/0,b/0`.
  */
 function endsTooEarly({ pathname, search, hash }: URL): boolean {
   const unknownSettings = search

@@ -7,7 +7,8 @@ import { EXPAND_IT, IS_IT_SET } from '../text-values.js';
 
 /*
  * Validates the parts of a server's address. Most mistakes come from an environment variable that is not set or not
- * expanded. A misplaced password can end up in the host or the port, so a string there is only printed if it is a missing value.
+ * expanded. A misplaced password can end up in the host or the port. So an error only prints a string from there if it
+ * is clearly an unset value, such as `"undefined"`.
  */
 
 /** The address of one server, its database, and the login. */
@@ -56,13 +57,16 @@ function faultOfPort(port: unknown): AddressFault | undefined {
   return { part: 'port', value: printPart(port, 'not a number'), remedy };
 }
 
-/** @param description - replaces a string that may contain a password. */
+/** @param description - printed instead of `value` if that is a string that may contain a password. */
 function printPart(value: unknown, description: string): string {
   const isSafe = typeof value !== 'string' || value.trim() === '' || isMissingValue(value);
   return isSafe ? printValue(value) : description;
 }
 
-/** Whether a text is only a name with a missing value in it. Anything around that name could be a password. */
+/**
+ * True for an unset value such as `undefined`, or a host name that contains one, such as `undefined.cache.example`.
+ * False if the string has anything else around it, which could be a password.
+ */
 function isMissingValue(text: string): boolean {
   return MISSING_SECRET.test(text) || (HOST_NAME.test(text) && MISSING_HOST.test(text));
 }

@@ -6,7 +6,7 @@ import { isIoredisOption } from './ioredis-text.js';
 /** Leaves room for a URL whose password is an access token of several kilobytes. */
 export const MAX_TEXT_LENGTH = 16_384;
 
-/** For the strings that commands or messages repeat. */
+/** The limit for `NAME_OPTIONS` and for option names. It is lower, because Redis commands or messages include them. */
 const MAX_NAME_LENGTH = 512;
 const NAME_OPTIONS = ['keyPrefix', 'name', 'host', 'path'];
 
@@ -20,7 +20,7 @@ const NESTED_OPTIONS = ['cluster', 'options', 'redisOptions', 'sentinels'];
  * Checks the size of the options that this package reads. `connection` may have others, such as certificates or the
  * settings of a cache, which can be of any size.
  *
- * @param path - comes before an option's name in an error, such as `connection.`
+ * @param path - the prefix for option names in errors, such as `connection.`
  * @throws {RedisLockOptionsError} when a string, a list or the name of an option is too long.
  */
 export function assertSizes(options: object, path = '', seen = new Set<unknown>()): void {
