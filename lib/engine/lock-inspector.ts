@@ -1,9 +1,9 @@
 import type { LockHolder, LockInfo } from '../interfaces/lock-info.interface.js';
 import { isOwner, parseHolders } from './lease/value-generator.js';
-import { mayBeStuck } from './queue/stuck-rule.js';
 import { withBackendError } from './store/deadline.js';
 import type { ListedKey } from './store/give-up-store.interface.js';
 import type { LockStore, StoredLock } from './store/lock-store.interface.js';
+import { mayBeStuck } from './stuck/stuck-rule.js';
 
 const LOCKS_PER_COMMAND = 128;
 

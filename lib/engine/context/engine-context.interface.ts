@@ -1,7 +1,7 @@
 import type { Cleaner } from '../store/cleaner.js';
+import type { LeaseRecovery } from '../lease/lease-recovery.interface.js';
 import type { LeaseReleaser } from '../lease/lease-releaser.js';
 import type { QuantumOptions } from '../lease/lease.interface.js';
-import type { Reclaimer } from '../lease/reclaimer.js';
 import type { ValueGenerator } from '../lease/value-generator.js';
 import type { LockLog } from './lock-log.interface.js';
 import type { LockStore } from '../store/lock-store.interface.js';
@@ -18,7 +18,7 @@ export interface EngineContext {
   readonly values: Pick<ValueGenerator, 'next' | 'isOwn'>;
   readonly cleaner: Cleaner;
   readonly releaser: LeaseReleaser;
-  readonly reclaimer: Pick<Reclaimer, 'noteRevoked' | 'stop'>;
+  readonly recovery: LeaseRecovery;
   readonly log: LockLog;
   readonly monitor: LockMonitor;
   readonly quantum: QuantumOptions;

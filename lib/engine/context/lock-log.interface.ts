@@ -1,8 +1,14 @@
 import { NO_MONITOR } from './lock-monitor.interface.js';
 import type { LockLostError } from '../../errors/lock-lost.error.js';
-import type { ReclaimReport } from '../lease/reclaimer.js';
+import type { ServerChange } from '../store/server-change.interface.js';
 
-export type { ReclaimReport };
+/** What became of this process's leases on a server that has restarted, or has replaced another. */
+export interface ReclaimReport extends Pick<ServerChange, 'isCertain'> {
+  readonly kept: number;
+  readonly lost: number;
+  /** For how long this process has held back new locks, in ms. */
+  readonly graceMs: number;
+}
 
 /** A lock that may be stuck: during one long hold, callers keep giving up on it, or a listener waits for it. */
 export interface StuckLock {

@@ -1,5 +1,6 @@
 import { DEFAULT_WAIT_MS } from '../../redis-lock.constants.js';
 import { steadyNow, type Clock, type Timer } from '../time/clock.js';
+import type { QueueListener } from './queue-listener.interface.js';
 import type { WaitRequest } from './wait-request.js';
 import type { WaiterQueue } from './waiter-queue.js';
 
@@ -12,23 +13,15 @@ export interface KeyQueue {
   refuse(errorOf: (request: WaitRequest) => Error | undefined): void;
 }
 
-export interface Backlog {
+interface Backlog {
   readonly key: string;
   readonly queue: KeyQueue;
   /** The caller that was first in the queue at the last check. */
   first: WaitRequest | undefined;
   /** Since when that caller has been first while Redis works, by `steadyNow()`. */
   since: number;
-}
-
-/** The listeners in a queue, the oldest first. */
-export type Listeners = readonly [WaitRequest, ...WaitRequest[]];
-
-/** Is notified at each check. Times are by `steadyNow()`. */
-export interface BacklogListener {
-  onChecked(backlog: Backlog, now: number): void;
-  /** The queue has not moved for as long as an ordinary caller would wait. */
-  onStalled(backlog: Backlog, listeners: Listeners, now: number): void;
+  /** When a stall was last reported, by `steadyNow()`. */
+  reportedAt: number;
 }
 
 /**
@@ -43,7 +36,7 @@ export class Backlogs {
 
   constructor(
     private readonly clock: Clock,
-    private readonly listener: BacklogListener,
+    private readonly listener: QueueListener,
   ) {}
 
   /** Call it after a listener has joined the queue. */
@@ -51,7 +44,7 @@ export class Backlogs {
     if (this.#backlogs.get(key)?.queue === queue) return;
 
     const first = queue.waiters.first?.request;
-    this.#backlogs.set(key, { key, queue, first, since: steadyNow(this.clock) });
+    this.#backlogs.set(key, { key, queue, first, since: steadyNow(this.clock), reportedAt: -Infinity });
     this.#scheduleCheck();
   }
 
@@ -78,26 +71,34 @@ export class Backlogs {
       else if (isMoving(backlog)) Object.assign(backlog, { first, since: now });
       else if (now - backlog.since >= DEFAULT_WAIT_MS) this.#onStalled(backlog, now);
 
-      this.listener.onChecked(backlog, now);
+      this.#reportWait(backlog.queue, now);
     }
     if (this.#backlogs.size > 0) this.#scheduleCheck();
   }
 
+  #reportWait({ waiters: { first, size, reason } }: KeyQueue, now: number): void {
+    if (first !== undefined && reason.kind !== 'failure') this.listener.onStillWaiting(first.request, size, now);
+  }
+
   #onStalled(backlog: Backlog, now: number): void {
     const { key, queue } = backlog;
-    const [oldest, ...others] = listenersIn(queue);
+    const listeners = listenersIn(queue);
+    const [oldest] = listeners;
     if (oldest === undefined) {
       this.#backlogs.delete(key);
       return;
     }
 
-    this.listener.onStalled(backlog, [oldest, ...others], now);
+    if (now - backlog.reportedAt >= DEFAULT_WAIT_MS) {
+      backlog.reportedAt = now;
+      this.listener.onStalled(oldest, listeners.length, stalledMsOf(oldest, backlog, now));
+    }
     queue.refuse((request) => request.options.listener?.refusalAfter(stalledMsOf(request, backlog, now), key));
   }
 }
 
 /** How long the queue has stood still for this caller. `minHold` keeps the key taken on purpose, so it does not count. */
-export function stalledMsOf({ requestedAt, options }: WaitRequest, { since }: Backlog, now: number): number {
+function stalledMsOf({ requestedAt, options }: WaitRequest, { since }: Backlog, now: number): number {
   return now - Math.max(since, requestedAt) - (options.minHold ?? 0);
 }
 

@@ -93,7 +93,7 @@ export const LOCK_MUTATIONS = mutations({
   },
   'a process that moves to another server does not check its leases': {
     invariant: 'notified in time',
-    file: 'engine/lease/reclaimer.ts',
+    file: 'engine/recovery/recovery.ts',
     find: 'lease.onServerChange(lastToken === undefined',
     replace: 'lease.onServerChange(graceMs >= 0 ? new Promise(() => undefined) : lastToken === undefined',
     weather: 'a server that is replaced behind its connections',
@@ -215,7 +215,7 @@ export const LOCK_MUTATIONS = mutations({
   },
   'after a crash, holders do not reclaim their locks': {
     invariant: 'no false loss',
-    file: 'engine/lease/reclaimer.ts',
+    file: 'engine/recovery/recovery.ts',
     find: 'change.mayReclaim ? lease.lastToken : undefined',
     replace: 'change.mayReclaim && graceMs < 0 ? lease.lastToken : undefined',
     weather: 'crashes',
@@ -230,14 +230,14 @@ export const LOCK_MUTATIONS = mutations({
   'after a crash, a force-released value comes back': {
     invariant: 'exclusion',
     file: 'engine/queue/wake-ups.ts',
-    find: 'reclaimer.noteRevoked(key, value, lastToken);',
-    replace: 'void [reclaimer, lastToken];',
+    find: 'recovery.endedLeases.noteRevoked(key, value, lastToken);',
+    replace: 'void [recovery, lastToken];',
     weather: 'crashes and forced releases',
   },
   'after a crash, a used ticket is valid again': {
     invariant: 'exclusion',
     file: 'engine/lock/lock-request.ts',
-    find: 'context.reclaimer.noteRevoked(this.key, this.ticket.value);',
+    find: 'context.recovery.endedLeases.noteRevoked(this.key, this.ticket.value);',
     replace: '',
     weather: 'crashes between hand-offs',
   },

@@ -1,8 +1,10 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { Cleaner } from '../../../../lib/engine/store/cleaner.js';
+import { guarded, type LockLog } from '../../../../lib/engine/context/lock-log.interface.js';
 import { LeaseReleaser } from '../../../../lib/engine/lease/lease-releaser.js';
 import type { LeaseHolder } from '../../../../lib/engine/lease/lease.interface.js';
 import { Lease } from '../../../../lib/engine/lease/lease.js';
+import { Recovery } from '../../../../lib/engine/recovery/recovery.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 import { broken, silence, TappedStore } from '../../../support/tapped-store.js';
 import { rejection, watch } from '../../../support/watch.js';
@@ -14,6 +16,7 @@ describe('Cleaner and LeaseReleaser', () => {
   let clock: FakeClock;
   let store: TappedStore;
   let cleaner: Cleaner;
+  let recovery: Recovery;
   let releaser: LeaseReleaser;
 
   const mine = { key: 'a', value: 'mine', ttl: TTL };
@@ -39,7 +42,8 @@ describe('Cleaner and LeaseReleaser', () => {
     clock = new FakeClock();
     store = new TappedStore(clock);
     cleaner = new Cleaner(store, clock);
-    releaser = new LeaseReleaser(cleaner, clock, async () => false);
+    recovery = new Recovery({ store, clock, cleaner, log: guarded({} as LockLog) });
+    releaser = new LeaseReleaser(cleaner, clock, recovery);
   });
 
   it('sends every removal, but retries at most 10,000', async () => {
@@ -100,7 +104,7 @@ describe('Cleaner and LeaseReleaser', () => {
     await rejection(releaser.release(leaseWhoseReleaseFails()));
     await clock.settle();
     store.calls.length = 0;
-    releaser.replayRecentReleases(() => false);
+    recovery.endedLeases.replayRecentReleases(() => false);
     expect(store.of('release')).toHaveLength(1);
   });
 

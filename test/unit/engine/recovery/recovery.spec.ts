@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { broken } from '../../support/tapped-store.js';
-import { testEngine, type TestEngine } from '../../support/test-engine.js';
-import { watch } from '../../support/watch.js';
+import { broken } from '../../../support/tapped-store.js';
+import { testEngine, type TestEngine } from '../../../support/test-engine.js';
+import { watch } from '../../../support/watch.js';
 
 describe('after the store has reconnected', () => {
   let world: TestEngine;

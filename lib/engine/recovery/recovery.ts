@@ -1,18 +1,19 @@
-import type { Cleaner } from '../store/cleaner.js';
-import type { Revocation, ServerChange } from '../store/server-change.interface.js';
-import { steadyNow, type Clock } from '../time/clock.js';
+import type { EngineContext } from '../context/engine-context.interface.js';
+import type { LeaseRecovery } from '../lease/lease-recovery.interface.js';
+import type { HeldLease, Loss } from '../lease/lease.interface.js';
+import type { Lease } from '../lease/lease.js';
+import { lossOf, ttlUntil } from '../lease/renewal-tracker.js';
+import type { KeyRegistry } from '../queue/key-registry.js';
+import type { StoredLock } from '../store/lock-store.interface.js';
+import { EXCLUSIVE, permitsOf } from '../store/permits.js';
+import type { ServerChange } from '../store/server-change.interface.js';
+import { steadyNow } from '../time/clock.js';
 import { Sleeper } from '../time/sleeper.js';
 import { trace } from '../util/trace.js';
-import type { LeaseReleaser } from './lease-releaser.js';
-import type { HeldLease, Loss } from './lease.interface.js';
-import type { Lease } from './lease.js';
-import { lossOf, ttlUntil } from './renewal-tracker.js';
-import { holderValuesOf } from './value-generator.js';
+import { EndedLeases } from './ended-leases.js';
 
 /** The delay before a command is sent again, after a failure or while an outdated value blocks the key. */
 const RETRY_MS = 100;
-
-const MAX_REVOKED = 1_024;
 
 const LOSSES = {
   blocked: lossOf('stolen'),
@@ -27,14 +28,6 @@ const MISSED_SERVER: Loss = {
   failure: 'Redis has restarted or failed over more than once while this process could not reach it',
 };
 
-/** What became of this process's leases on a server that has restarted, or has replaced another. */
-export interface ReclaimReport extends Pick<ServerChange, 'isCertain'> {
-  readonly kept: number;
-  readonly lost: number;
-  /** For how long this process has held back new locks, in ms. */
-  readonly graceMs: number;
-}
-
 /** The reclaims after one change. */
 interface Round {
   readonly change: ServerChange;
@@ -44,33 +37,37 @@ interface Round {
   readonly restored: Set<Lease>;
 }
 
-interface ReclaimerInit {
-  readonly clock: Clock;
-  readonly cleaner: Pick<Cleaner, 'markInDoubt'>;
-  readonly releaser: Pick<LeaseReleaser, 'lastExclusiveLeases'>;
-  readonly onReport: (report: ReclaimReport) => void;
-}
-
 /**
- * Keeps this process's leases through a restart or a failover that has lost them. A reclaim never moves a lease's
- * deadline, and a holder that cannot be sure loses its lock.
+ * Recovers this process's leases and waiters after a reconnect, a restart or a failover. It owns the ended leases, and
+ * knows when grace periods end. A reclaim never moves a lease's deadline, and a holder that cannot be sure loses its
+ * lock.
  *
  * The new server does not know what happened on the former one, so the processes tell it during its grace period. Each
- * one reclaims its leases, repeats its releases (see `LeaseReleaser`), and revokes the values that it knows were taken
+ * one reclaims its leases, repeats its releases (see `EndedLeases`), and revokes the values that it knows were taken
  * from their holders. These commands arrive in any order. So a reclaim is retried while an outdated value blocks the
  * key, and is checked again at the end of the grace period.
  */
-export class Reclaimer {
-  /** The latest values that were taken from their holders, oldest first. One value may have been in several keys. */
-  readonly #revoked = new Map<string, Revocation>();
+export class Recovery implements LeaseRecovery {
+  readonly endedLeases: EndedLeases;
   /** The change that has last concerned each lease. */
   readonly #lastChange = new WeakMap<HeldLease, ServerChange>();
   /** The changes whose grace period still lasts, oldest first. */
   readonly #inGrace = new Set<ServerChange>();
+  readonly #reconnectListeners: (() => void)[] = [];
   readonly #sleeper: Sleeper;
+  /** The end of the latest grace period on any server, by `steadyNow()`. */
+  #latestGraceEndsAt = -Infinity;
 
-  constructor(private readonly init: ReclaimerInit) {
-    this.#sleeper = new Sleeper(init.clock);
+  constructor(private readonly context: Pick<EngineContext, 'store' | 'clock' | 'cleaner' | 'log'>) {
+    this.endedLeases = new EndedLeases(context.cleaner, context.clock);
+    this.#sleeper = new Sleeper(context.clock);
+  }
+
+  /** From now on, recovers the registry's leases and waiters whenever the store reconnects or reaches a new server. */
+  start(registry: KeyRegistry): void {
+    const { store } = this.context;
+    store.onReconnect?.(() => this.#onReconnect(registry));
+    store.onServerChange?.((change) => void this.#onServerChange(change, registry.leases));
   }
 
   /** Call this once all leases have ended. A grace period that still lasts is then not reported. */
@@ -78,25 +75,63 @@ export class Reclaimer {
     this.#sleeper.stop();
   }
 
-  /**
-   * Records that the key was force-released, or that its ticket was used. A holder that was cut off may not know that.
-   *
-   * @param stored - what the key held.
-   * @param lastToken - see `Revocation`. Default: no limit.
-   */
-  noteRevoked(key: string, stored: string, lastToken = Number.MAX_SAFE_INTEGER): void {
-    for (const value of holderValuesOf(stored)) this.#revoked.set(`${key}\n${value}`, { key, value, lastToken });
-
-    for (const oldest of this.#revoked.keys()) {
-      if (this.#revoked.size <= MAX_REVOKED) break;
-      this.#revoked.delete(oldest);
-    }
+  /** Calls `listener` after each reconnect, once the commands that recover this process's locks have been sent. */
+  onReconnect(listener: () => void): void {
+    this.#reconnectListeners.push(listener);
   }
 
+  graceEndsIn(key: string): number {
+    return this.context.store.graceEndsIn?.(key) ?? -Infinity;
+  }
+
+  /**
+   * Milliseconds until the latest grace period ends: on the key's server, or on any other that this process has seen
+   * change. Negative after its end, and `-Infinity` if there was none.
+   */
+  latestGraceEndsIn(key: string): number {
+    return Math.max(this.graceEndsIn(key), this.#latestGraceEndsAt - steadyNow(this.context.clock));
+  }
+
+  /**
+   * This process may not get the message about its own forced release, so it reads whose lock it takes away. Call this
+   * before sending the command, and call the returned function once the command has succeeded.
+   */
+  prepareForceRelease(key: string): () => void {
+    const { store } = this.context;
+    const reading = store.onServerChange === undefined ? undefined : store.inspect(key).catch(() => null);
+    return () => void reading?.then((stored) => stored !== null && this.#noteForced(key, stored));
+  }
+
+  /** The holders of a shared key reclaim it with an estimate, which may exceed the key's last token. */
+  #noteForced(key: string, { value, lastToken }: StoredLock): void {
+    this.endedLeases.noteRevoked(key, value, permitsOf(value) === EXCLUSIVE ? lastToken : undefined);
+  }
+
+  // After each reconnect
+
+  /**
+   * The new connection may lead to another server with an older copy of the data. There, released keys may be taken
+   * again, held keys may be missing, and this process may not be in the queues. So the process repeats its releases,
+   * renews its leases, and sends a new attempt for each key that it waits for.
+   */
+  #onReconnect(registry: KeyRegistry): void {
+    const isInGrace = (key: string): boolean => this.graceEndsIn(key) > 0;
+
+    for (const coordinator of registry.active) if (isInGrace(coordinator.key)) coordinator.onGrace();
+    this.endedLeases.replayRecentReleases(isInGrace);
+    for (const lease of registry.leases) lease.renewNow();
+    registry.wakeAll();
+    for (const listener of this.#reconnectListeners) listener();
+  }
+
+  // After a restart or a failover
+
   /** Resolves after the grace period. Never rejects. */
-  async onServerChange(change: ServerChange, leases: readonly Lease[]): Promise<void> {
+  async #onServerChange(change: ServerChange, leases: readonly Lease[]): Promise<void> {
+    const { clock, log } = this.context;
     const { graceMs, isCertain } = change;
-    const graceEndsAt = steadyNow(this.init.clock) + graceMs;
+    const graceEndsAt = steadyNow(clock) + graceMs;
+    if (graceMs > 0) this.#latestGraceEndsAt = Math.max(this.#latestGraceEndsAt, graceEndsAt);
     const held = leases.filter((lease) => change.concerns(lease.key) && lease.isHeld);
 
     // 1. Tell the server which leases this process still holds, and which ones it knows to have ended.
@@ -106,7 +141,7 @@ export class Reclaimer {
       lease.onServerChange(lastToken === undefined ? undefined : this.#reclaim(lease, lastToken, round));
       this.#lastChange.set(lease, change);
     }
-    if (graceMs > 0) this.#reportEndedLeases(change);
+    if (graceMs > 0) this.endedLeases.reportTo(change);
 
     // 2. By the end of the grace period, another process may have contradicted a reclaim.
     this.#inGrace.add(change);
@@ -115,14 +150,9 @@ export class Reclaimer {
     await Promise.all([this.#confirm(change, [...round.restored]), ...held.map((lease) => lease.verify())]);
 
     const lost = held.filter(({ wasLost }) => wasLost).length;
-    if (!this.#sleeper.isStopped) this.init.onReport({ kept: held.length - lost, lost, graceMs, isCertain });
+    if (!this.#sleeper.isStopped) log.serverChanged({ kept: held.length - lost, lost, graceMs, isCertain });
   }
 
-  /**
-   * Call this if a release has found another value in the key. If the release has reached a new server before the lease
-   * could be reclaimed, that value may be outdated, and only a reclaim can tell. Resolves with `true` if the server
-   * knows of no later holder. Never rejects.
-   */
   async tryReclaimReleased(lease: HeldLease): Promise<boolean> {
     const { key, value, lastToken, wasLost } = lease;
     const change = [...this.#inGrace].findLast((each) => each.concerns(key));
@@ -133,19 +163,9 @@ export class Reclaimer {
     return outcome?.status === 'restored';
   }
 
-  /** Keeps holders from reclaiming a lock that was taken from them, or that a caller of this process has had since. */
-  #reportEndedLeases(change: ServerChange): void {
-    for (const revocation of this.#revoked.values()) {
-      if (change.concerns(revocation.key)) change.revoke(revocation).catch(() => undefined);
-    }
-    for (const released of this.init.releaser.lastExclusiveLeases()) {
-      if (change.concerns(released.key)) change.reclaim({ ...released, ttl: 0 }).catch(() => undefined);
-    }
-  }
-
   /** Resolves with whether the server has the lease. Never rejects. */
   async #reclaim(lease: Lease, lastToken: number, { change, graceEndsAt, restored }: Round): Promise<boolean> {
-    const { clock, cleaner } = this.init;
+    const { clock, cleaner } = this.context;
     const { key, value } = lease;
 
     while (lease.isHeld && !this.#sleeper.isStopped) {

@@ -1,12 +1,14 @@
+import { DEFAULT_WAIT_MS } from '../../redis-lock.constants.js';
 import type { EngineContext } from '../context/engine-context.interface.js';
+import type { QueueListener } from '../queue/queue-listener.interface.js';
+import type { WaitOptions, WaitRequest } from '../queue/wait-request.js';
 import { withTimeout } from '../store/deadline.js';
 import { LIST_LIMITS, type ListName } from '../store/give-up-store.interface.js';
 import type { StoredLock } from '../store/lock-store.interface.js';
 import { EXCLUSIVE } from '../store/permits.js';
 import { steadyNow, type Timer } from '../time/clock.js';
 import { WaitGroup } from '../util/wait-group.js';
-import { deservesWarning, heldMsOf, isSuspect, SHOW_AFTER_MS } from './stuck-rule.js';
-import type { WaitOptions, WaitRequest } from './wait-request.js';
+import { deservesWarning, heldMsOf, isSuspect, SHOW_AFTER_MS, WARN_AFTER_MS } from './stuck-rule.js';
 
 /** Giving up sooner than this is no sign of a stuck lock. Such callers expect refusals, as after a double click. */
 const MIN_WAIT_MS = 1_000;
@@ -25,6 +27,9 @@ const MAX_WARNINGS = 3;
 /** How many warnings are remembered, so that a hold is not logged twice. */
 const MAX_REMEMBERED_WARNINGS = 100;
 
+/** How often the log may say that one listener is behind. */
+const BEHIND_LOG_INTERVAL_MS = 600_000;
+
 /** What this process has yet to add to a lock's note. */
 interface Unsent {
   readonly key: string;
@@ -40,12 +45,17 @@ interface Unsent {
  * Reports the callers that waited for a held lock and gave up. That is the sign of a stuck lock, whose holder keeps
  * renewing it. The store adds up the reports of all processes, and the class warns in the log if the sum calls for it.
  *
+ * Listeners never give up, so no error shows that their events pile up. The class logs a listener that is behind, and
+ * reports the listeners of a queue that does not move.
+ *
  * It only has a timer while it has something to send. A note that fails is dropped, because outages have own alarms.
  */
-export class GiveUps {
+export class StuckAlarm implements QueueListener {
   readonly #unsent = new Map<string, Unsent>();
   /** The oldest comes first. Times are by `steadyNow()`. */
   readonly #warnings: { readonly key: string; readonly at: number }[] = [];
+  /** When the log last said that a listener is behind, by the listener's name. */
+  readonly #loggedBehindAt = new Map<string, number>();
   readonly #batches = new WaitGroup();
   #timer: Timer;
   #nextBatchAt = -Infinity;
@@ -53,7 +63,6 @@ export class GiveUps {
 
   constructor(private readonly context: Pick<EngineContext, 'clock' | 'log' | 'store'>) {}
 
-  /** Counts a caller whose `wait` ran out, or whose signal aborted, while the key was held. */
   onGaveUp(request: WaitRequest): void {
     if (!hintsAtStuckLock(request, steadyNow(this.context.clock))) return;
 
@@ -61,17 +70,25 @@ export class GiveUps {
     if (unsent !== undefined) unsent.callers += 1;
   }
 
-  /**
-   * Counts the listeners in a queue that has not moved for as long as an ordinary caller would wait.
-   *
-   * @param isLate - whether the `oldest` has waited long enough for a warning.
-   */
-  onStalled(oldest: WaitRequest, listeners: number, isLate: boolean): void {
+  /** Logs a listener that is behind. A queue's jobs cannot be lost, so they may wait. */
+  onStillWaiting({ key, options, requestedAt }: WaitRequest, callers: number, now: number): void {
+    const listener = options.listener?.target;
+    if (listener === undefined || options.isQueueJob === true) return;
+
+    const ms = now - requestedAt;
+    const isBehind = ms - (options.minHold ?? 0) >= DEFAULT_WAIT_MS;
+    if (!isBehind || now - (this.#loggedBehindAt.get(listener) ?? -Infinity) < BEHIND_LOG_INTERVAL_MS) return;
+
+    this.#loggedBehindAt.set(listener, now);
+    this.context.log.listenerIsBehind({ listener, key, callers, ms });
+  }
+
+  onStalled(oldest: WaitRequest, listeners: number, stalledMs: number): void {
     const unsent = this.#unsentFor(oldest);
     if (unsent === undefined) return;
 
     unsent.listeners = listeners;
-    if (isLate) unsent.lateListener = oldest.options.listener?.target ?? 'a listener';
+    if (stalledMs >= WARN_AFTER_MS) unsent.lateListener = oldest.options.listener?.target ?? 'a listener';
   }
 
   /**

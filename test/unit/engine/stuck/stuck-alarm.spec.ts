@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { guarded, type LockLog, type StuckLock } from '../../../../lib/engine/context/lock-log.interface.js';
-import { GiveUps, MAX_NOTES_PER_BATCH } from '../../../../lib/engine/queue/give-ups.js';
-import { deservesWarning, mayBeStuck } from '../../../../lib/engine/queue/stuck-rule.js';
+import { MAX_NOTES_PER_BATCH, StuckAlarm } from '../../../../lib/engine/stuck/stuck-alarm.js';
+import { deservesWarning, mayBeStuck } from '../../../../lib/engine/stuck/stuck-rule.js';
 import type { WaitRequest } from '../../../../lib/engine/queue/wait-request.js';
 import type { StoredLock } from '../../../../lib/engine/store/lock-store.interface.js';
 import { MemoryServer } from '../../../../lib/stores/memory/memory-server.js';
@@ -10,11 +10,11 @@ import { FakeClock } from '../../../support/fake-clock.js';
 
 const WAIT_MS = 10_000;
 
-describe('GiveUps', () => {
+describe('StuckAlarm', () => {
   let clock: FakeClock;
   let server: MemoryServer;
   let store: MemoryStore;
-  let giveUps: GiveUps;
+  let alarm: StuckAlarm;
   let logged: StuckLock[];
 
   beforeEach(() => {
@@ -22,7 +22,7 @@ describe('GiveUps', () => {
     server = new MemoryServer(clock);
     store = new MemoryStore(server);
     const log: Partial<LockLog> = { mayBeStuck: (lock) => logged.push(lock) };
-    giveUps = new GiveUps({ clock, store, log: guarded(log as LockLog) });
+    alarm = new StuckAlarm({ clock, store, log: guarded(log as LockLog) });
   });
 
   async function hold(name: string, length: number): Promise<string[]> {
@@ -34,7 +34,7 @@ describe('GiveUps', () => {
 
   function giveUp(keys: readonly string[]): void {
     const request = { requestedAt: clock.now() - WAIT_MS, options: { wait: WAIT_MS, permits: 1 } };
-    for (const key of keys) giveUps.onGaveUp({ ...request, key } as WaitRequest);
+    for (const key of keys) alarm.onGaveUp({ ...request, key } as WaitRequest);
   }
 
   /** In each round, one caller for each key waits and gives up. */
@@ -87,7 +87,7 @@ describe('GiveUps', () => {
     await refuse(2, keys);
 
     giveUp(keys);
-    await giveUps.close();
+    await alarm.close();
     await refuse(2, keys);
     expect((await store.giveUps.read('order:0'))?.giveUps?.callers).toBe(3);
   });
