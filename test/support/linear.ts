@@ -10,6 +10,7 @@ const SLACK_MS = 400;
 
 /**
  * Runs each function in `works` on ever longer repetitions of `unit`. Throws if its time grows faster than linearly.
+ * It measures real time, so only a `.timed.spec.ts` may use it.
  */
 export function expectLinear(unit: string, works: Readonly<Record<string, (text: string) => void>>): void {
   for (const length of LENGTHS) {
@@ -23,7 +24,7 @@ export function expectLinear(unit: string, works: Readonly<Record<string, (text:
   }
 }
 
-/** Returns the CPU time of `work` in ms, so that other load on the machine does not count. */
+/** Returns the CPU time of `work` in ms. Other load on the machine changes it less than the elapsed time. */
 function time(work: () => void): number {
   const begin = process.cpuUsage();
   work();

@@ -2,24 +2,14 @@ import { describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { parseArguments } from '../../../../lib/cli/arguments.js';
 import { UsageError } from '../../../../lib/cli/report.js';
-import { readTarget } from '../../../../lib/cli/target.js';
-import { RedisLockOptionsError } from '../../../../lib/errors/redis-lock-options.error.js';
-import { assertLocation } from '../../../../lib/options/ignored-location.js';
-import { findSettingsBesideFactory } from '../../../../lib/options/ignored-options.js';
 import { resolveOptions } from '../../../../lib/options/module-options.js';
-import { expectLinear } from '../../../support/linear.js';
 import { refusalOf } from '../../../support/refusal.js';
+import { check, READERS, UNITS } from './long-texts.js';
 
-const MAX_MESSAGE_LENGTH = 1_000;
 const host = 'a.test';
 
 const text = (length: number): string => 'x'.repeat(length);
 const nodes = (length: number): object[] => Array.from({ length }, (_, index) => ({ host: `n${index}.test`, port: 1 }));
-
-/** Only reads the options, and connects to nothing. */
-function check(options: object, beside: object = {}): void {
-  assertLocation(options, resolveOptions(options), findSettingsBesideFactory(beside));
-}
 
 describe('the size of a module option', () => {
   it.each<[option: string, limit: number, make: (size: number) => unknown]>([
@@ -82,34 +72,8 @@ describe('the CLI', () => {
   });
 });
 
-it.each(['x', ' ', ':', '-', '/', '@', '#', '"'])(
-  'a long run of %j takes linear time, and a refusal is short',
-  (unit) => {
-    const bounded = (use: (long: string) => unknown) => (long: string) => {
-      for (const each of [long, long.slice(0, 500)])
-        expect(messageOf(() => use(each)).length).toBeLessThan(MAX_MESSAGE_LENGTH);
-    };
-
-    expectLinear(unit, {
-      'a URL': bounded((long) => check({ connection: `redis://${long}!` })),
-      'a host': bounded((long) => check({ connection: { host: `${long}!` } })),
-      'the name of an option': bounded((long) => check({ defaults: { [long]: 1 } })),
-      'a name beside the factory': bounded((long) => check({}, { [long]: 1 })),
-      'a host beside the factory': bounded((long) => check({}, { host: `${long}!` })),
-      'an argument': bounded((long) => parseArguments(['inspect', `-${long}`])),
-      REDIS_URL: bounded((long) => readTarget({}, { REDIS_URL: `a${long}!` })),
-      REDIS_HOST: bounded((long) => readTarget({}, { REDIS_HOST: `a${long}!` })),
-      '--sentinel': bounded((long) => readTarget({ url: ['a:1'], sentinel: long }, {})),
-    });
-  },
-);
-
-function messageOf(run: () => unknown): string {
-  try {
-    run();
-    return '';
-  } catch (error) {
-    if (error instanceof RedisLockOptionsError || error instanceof UsageError) return error.message;
-    throw error;
+it.each(UNITS)('the refusal of a long run of %j is short', (unit) => {
+  for (const length of [10_000, 100_000]) {
+    for (const read of Object.values(READERS)) read(unit.repeat(length));
   }
-}
+});
