@@ -1,7 +1,7 @@
 // Checks the table in docs/microservices.md against real brokers, with each major version of Nest.
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import '@swc-node/register/esm-register';
+import '../../tools/typescript/register.js';
 import { COMPILER_OPTIONS } from './apps.mjs';
 import { mustRun, npmInstall } from './run.mjs';
 

@@ -3,7 +3,7 @@
 // zod, rxjs and nestjs-cls. The app has oRPC 1, because nest-new.mjs has oRPC 2.
 import { copyFile, cp, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import '@swc-node/register/esm-register';
+import '../../tools/typescript/register.js';
 import { COMPILER_OPTIONS } from './apps.mjs';
 import { mustRun, npmInstall } from './run.mjs';
 

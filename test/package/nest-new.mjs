@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFile, cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import '@swc-node/register/esm-register';
+import '../../tools/typescript/register.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { checkNeighbours, checkRoutes } from './remedies.mjs';
 import { mustRun, npmInstall, run } from './run.mjs';

@@ -1,6 +1,6 @@
 // Runs the remedies that the manual prints, on two processes of the app from nest-new.mjs.
 import assert from 'node:assert/strict';
-import '@swc-node/register/esm-register';
+import '../../tools/typescript/register.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 
 const { eventually } = await import('../support/eventually.ts');

@@ -25,6 +25,7 @@ const COPIED = [
   'sample',
   'test',
   'tools/redis-server',
+  'tools/typescript',
   'jest.config.js',
   'nest-cli.json',
   'package.json',

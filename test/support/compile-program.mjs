@@ -1,15 +1,10 @@
 // node compile-program.mjs SOURCE TARGET: bundles a test program and the library into one file.
-import { readFile } from 'node:fs/promises';
-import { createRequire } from 'node:module';
 import { build } from 'esbuild';
-
-// Compile with SWC, like `npm run ts`, because esbuild emits no decorator metadata. These modules need `require()`.
-const require = createRequire(import.meta.url);
-const { compile } = require('@swc-node/register/register');
-const { readDefaultTsConfig } = require('@swc-node/register/read-default-tsconfig');
+import { compile } from '../../tools/typescript/compile.js';
 
 const [source, outfile] = process.argv.slice(2);
-const load = async ({ path }) => ({ contents: compile(await readFile(path, 'utf8'), path, readDefaultTsConfig()) });
+// swc compiles each file first, because esbuild emits no decorator metadata.
+const load = ({ path }) => ({ contents: compile(path) });
 
 await build({
   entryPoints: [source],

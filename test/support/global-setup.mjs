@@ -1,5 +1,5 @@
 // Node loads this file directly, outside Jest's module system, so it needs its own TypeScript loader.
-import '@swc-node/register/esm-register';
+import '../../tools/typescript/register.js';
 
 /**
  * Starts one Redis server per Jest worker, so that a spec can count its own commands. use-own-server.ts puts the

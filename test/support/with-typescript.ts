@@ -1,11 +1,5 @@
-/** The loader causes a deprecation warning. This lets it pass before a program begins to listen for warnings. */
-const AFTER_LOADER = 'data:text/javascript,await new Promise(setImmediate)';
-
-/** The Node arguments for running a TypeScript file. The loader reads tsconfig.json from the working directory. */
-export const WITH_TYPESCRIPT = [
-  '--no-warnings',
-  '--import',
-  '@swc-node/register/esm-register',
-  '--import',
-  AFTER_LOADER,
-];
+/**
+ * The Node arguments for running a TypeScript file. The path is relative to the working directory, so that a copy of
+ * the repository runs its own `lib`.
+ */
+export const WITH_TYPESCRIPT = ['--import', './tools/typescript/register.js'];

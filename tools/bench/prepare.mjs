@@ -46,7 +46,7 @@ function copyBuild(clone, name) {
 
 /** Starts a Redis. `command()` sends it one command. */
 export async function startServer(options) {
-  await import('@swc-node/register/esm-register');
+  await import('../typescript/register.js');
   const { startRedis } = await import('../../test/support/redis-server.ts');
   const server = await startRedis(options);
   const [, version] = /(?:redis|valkey)_version:(\S+)/u.exec(await server.command('INFO', 'server'));

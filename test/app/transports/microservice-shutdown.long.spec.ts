@@ -5,6 +5,7 @@ import { Controller } from '@nestjs/common';
 import { MessagePattern } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';
 import { untilWaiting } from '../../support/until-waiting.js';
+import { WITH_TYPESCRIPT } from '../../support/with-typescript.js';
 import { startConsumer } from './in-process-server.js';
 
 @Controller()
@@ -31,7 +32,7 @@ it('the wait for the last responses ends under fake timers that were installed b
     require('node:module').syncBuiltinESMExports();
     import('./lib/engine/time/real-time.ts').then(({ realSleep }) => realSleep(200)).then(() => console.log('ended'));
   `;
-  const args = ['--import', '@swc-node/register/esm-register', '--input-type=commonjs', '--eval', program];
+  const args = [...WITH_TYPESCRIPT, '--input-type=commonjs', '--eval', program];
   const { stdout } = await promisify(execFile)(process.execPath, args);
   expect(stdout).toContain('ended');
 });

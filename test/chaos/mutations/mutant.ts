@@ -7,7 +7,7 @@ import type { Mutation, SimulatedMutation, SpecMutation } from './mutation.js';
 import { simulate } from '../simulation/simulate.js';
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const PARTS = ['lib', 'test/chaos/simulation', 'test/support', 'package.json', 'tsconfig.json'];
+const PARTS = ['lib', 'test/chaos/simulation', 'test/support', 'tools/typescript', 'package.json', 'tsconfig.json'];
 /** The extra paths to copy if a spec has to find the mutation: Jest's config, its Redis launcher and the unit specs. */
 const FOR_SPECS = ['jest.config.js', 'test/all.config.js', 'tools/redis-server', 'test/unit'];
 

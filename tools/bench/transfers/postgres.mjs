@@ -1,4 +1,4 @@
-import '@swc-node/register/esm-register';
+import '../../typescript/register.js';
 import { query } from './accounts.mjs';
 
 const { startPostgres } = await import('../../../test/support/postgres.ts');
