@@ -1,15 +1,19 @@
 import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { LIST_LIMITS } from '../../lib/engine/store/give-up-store.interface.js';
 import type { LockStore, ReplaceOutcome } from '../../lib/engine/store/lock-store.interface.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { uniqueKey } from '../support/unique-key.js';
 
-const TTL = 60_000;
+/** Some tests expect 80 % of a lease to be left. Only a hang uses up the rest. */
+const TTL = 5 * HANG_TIMEOUT_MS;
+/** The time that `age()` leaves of a lease. */
+export const AGED_TTL = 0.4 * TTL;
 
 export interface StoreUnderTest {
   readonly store: LockStore;
   /** Ends the lease of a key as if its time had passed. */
   expire(key: string): Promise<void>;
-  /** Shortens a key's lease to less than half of `TTL`, as if time had passed. */
+  /** Shortens a key's lease to `AGED_TTL`, as if time had passed. */
   age(key: string): Promise<void>;
 }
 

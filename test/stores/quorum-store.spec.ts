@@ -1,5 +1,5 @@
 import { openQuorumStore } from '../support/quorum-store.js';
-import { describeLockStore } from './lock-store.js';
+import { AGED_TTL, describeLockStore } from './lock-store.js';
 
 describeLockStore(
   'QuorumStore over three servers',
@@ -10,7 +10,7 @@ describeLockStore(
     return {
       store,
       expire: (key) => onAll((node) => node.expire(key)),
-      age: (key) => onAll(({ client }) => client.pexpire(`lock:${key}`, 29_000)),
+      age: (key) => onAll(({ client }) => client.pexpire(`lock:${key}`, AGED_TTL)),
     };
   },
   true,

@@ -7,7 +7,7 @@ import { grant, LEAST_ACL, PASSWORD, urlFor } from '../support/least-acl.js';
 import { APP_CLIENTS } from '../support/app-clients.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
-import { describeLockStore, type StoreUnderTest } from './lock-store.js';
+import { AGED_TTL, describeLockStore, type StoreUnderTest } from './lock-store.js';
 
 let server: RedisServer;
 let cluster: RedisServer;
@@ -27,7 +27,7 @@ function storeOn({ command }: RedisServer, store: LockStore, clientPrefix = ''):
       await command('PEXPIRE', `${clientPrefix}lock:${key}`, 1);
       await eventually(async () => (await command('EXISTS', `${clientPrefix}lock:${key}`)) === 0);
     },
-    age: async (key) => void (await command('PEXPIRE', `${clientPrefix}lock:${key}`, 29_000)),
+    age: async (key) => void (await command('PEXPIRE', `${clientPrefix}lock:${key}`, AGED_TTL)),
   };
 }
 

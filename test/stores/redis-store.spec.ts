@@ -3,7 +3,7 @@ import { Redis } from 'ioredis';
 import { clientsLike } from '../support/clients-like.js';
 import { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { openRedisStore, type ClientSettings } from '../support/redis-store.js';
-import { describeLockStore } from './lock-store.js';
+import { AGED_TTL, describeLockStore } from './lock-store.js';
 
 const url = process.env.TEST_REDIS_URL ?? '';
 
@@ -21,7 +21,7 @@ const SETTINGS: Record<string, ClientSettings> = {
 for (const [name, options] of Object.entries(SETTINGS)) {
   describeLockStore(`RedisStore on ${name}`, async () => {
     const { store, client, expire } = await openRedisStore(url, options);
-    return { store, expire, age: async (key) => void (await client.pexpire(`lock:${key}`, 29_000)) };
+    return { store, expire, age: async (key) => void (await client.pexpire(`lock:${key}`, AGED_TTL)) };
   });
 }
 

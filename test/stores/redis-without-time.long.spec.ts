@@ -15,7 +15,7 @@ import { SEED } from '../support/seed.js';
 import { sendCommand } from '../support/send-command.js';
 import { startServerlessCache, startServerWithoutTime } from '../support/serverless-cache.js';
 import { LONG_TIMEOUTS } from '../support/timeouts.mjs';
-import { describeLockStore, type StoreUnderTest } from './lock-store.js';
+import { AGED_TTL, describeLockStore, type StoreUnderTest } from './lock-store.js';
 import { openSubscriber, type Received } from './open-subscriber.js';
 
 type Server = Pick<RedisServer, 'url' | 'command'>;
@@ -46,7 +46,7 @@ function underTest(store: LockStore, servers: readonly Server[], clientPrefix = 
   return {
     store,
     expire: async (key) => void (await setTtl(key, 0)),
-    age: async (key) => void (await setTtl(key, 29_000)),
+    age: async (key) => void (await setTtl(key, AGED_TTL)),
   };
 }
 
