@@ -18,7 +18,6 @@ updates:
         patterns: ['oxlint*']
     # "Packages" in MAINTAINING.md has the reasons.
     ignore:
-      - { dependency-name: '@nestjs/platform-fastify', versions: ['>=12.6.0'] }
       - { dependency-name: dotenv, update-types: ['version-update:semver-major'] }
       - { dependency-name: '@types/node', update-types: ['version-update:semver-major'] }
 

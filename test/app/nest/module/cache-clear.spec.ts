@@ -1,5 +1,5 @@
 import { beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import KeyvRedis, { createKeyv, type RedisClientType } from '@keyv/redis';
+import KeyvRedis, { createKeyv } from '@keyv/redis';
 import { CACHE_MANAGER, CacheModule, type Cache, type CacheModuleOptions } from '@nestjs/cache-manager';
 import { Global, Inject, Module, type OnModuleInit } from '@nestjs/common';
 import { createCache } from 'cache-manager';
@@ -26,7 +26,7 @@ const keysOn = async (server = redis) => ((await server.command('KEYS', '*')) as
 
 const base64 = (): CacheModuleOptions => {
   const keyv = createKeyv(redis.url);
-  keyv.serialize = (entry) => btoa(JSON.stringify(entry));
+  keyv.serialization = { stringify: (entry) => btoa(JSON.stringify(entry)), parse: (text) => JSON.parse(atob(text)) };
   return { stores: [keyv] };
 };
 
@@ -62,7 +62,7 @@ describe('clear() removes the entries and keeps the locks', () => {
       'with a client that the locks share',
       () => {
         const store = new KeyvRedis(redis.url);
-        return [{ stores: [store] }, { connection: store.client as RedisClientType }];
+        return [{ stores: [store] }, { connection: store.client }];
       },
     ],
   ])('%s', async (_, setup) => {
@@ -195,7 +195,7 @@ describe('a store that cannot be wrapped', () => {
   });
 });
 
-/** The members by which @keyv/valkey 6 clears. The package itself needs Keyv 6, which cache-manager 7 cannot use. */
+/** The members by which @keyv/valkey 6 clears. A test can list the keys like 6.1, or like 6.3. */
 class ValkeyStore {
   readonly #client: Redis;
 
