@@ -67,28 +67,28 @@ class JoinedLock implements LockState, LockWatcher {
     this.locks = locks;
     this.keys = Object.freeze([...keys]);
     this.fencingToken = fencingToken;
-    this.context = this.#last.context;
+    this.context = this.#last().context;
     for (const lock of locks) lock.watch(this);
   }
 
-  get #last(): HeldLock {
+  #last(): HeldLock {
     return this.locks.at(-1) as HeldLock;
   }
 
   get waitedMs(): number {
-    return this.#last.waitedMs;
+    return this.#last().waitedMs;
   }
 
   get acquiredAt(): number {
-    return this.#last.acquiredAt;
+    return this.#last().acquiredAt;
   }
 
   get target(): string | undefined {
-    return this.#last.target;
+    return this.#last().target;
   }
 
   get owner(): string {
-    return this.#last.owner;
+    return this.#last().owner;
   }
 
   get expiresAt(): number {
@@ -199,7 +199,7 @@ class JoinedLock implements LockState, LockWatcher {
   }
 
   watchForDrop(handle: DroppableHandle): void {
-    this.#last.watchForDrop(handle);
+    this.#last().watchForDrop(handle);
   }
 
   onDropped(): void {
@@ -213,7 +213,7 @@ class JoinedLock implements LockState, LockWatcher {
    * its bearer locks.
    */
   async handOff(handle: Pick<LockHandle, 'isHeld'>, duration?: number | string): Promise<string> {
-    if (!handle.isHeld) throw this.loss ?? releasedError(this.#last.key);
+    if (!handle.isHeld) throw this.loss ?? releasedError(this.#last().key);
     if (this.locks.some(({ isShared }) => isShared)) throw sharedWithInnerCallError();
 
     const tickets = new Map<LockHandle, string>();
@@ -221,7 +221,7 @@ class JoinedLock implements LockState, LockWatcher {
       for (const part of this.#parts) tickets.set(part, await part.handOff(duration));
     } catch (error) {
       // A part that was handed off cannot be taken back.
-      if (tickets.size > 0) this.stop(releasedError(this.#last.key));
+      if (tickets.size > 0) this.stop(releasedError(this.#last().key));
       throw error;
     }
 

@@ -50,9 +50,4 @@ export class TieBreaker {
     const longest = Math.min(MAX_DELAY_MS, Math.max(round, timeLeft / 2));
     return Math.ceil(Math.min(rounds * round, longest * (1 - this.random() / 4)));
   }
-
-  reset(): void {
-    this.#tieCount = 0;
-    this.#firstSeenAt = undefined;
-  }
 }

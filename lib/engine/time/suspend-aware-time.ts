@@ -13,22 +13,22 @@ const CHECK_INTERVAL_MS = 1;
  */
 export class SuspendAwareTime {
   /**
+   * Milliseconds for which the machine was suspended, or by which its clock was set forward. Included in `now()`. Only
+   * this class writes it.
+   */
+  jumpedMs = 0;
+
+  /**
    * How far the wall clock is ahead of the monotonic one. The monotonic clock is read first, so that a stall between
    * the two readings does not count as a jump later.
    */
   #offset = -performance.now() + Date.now();
-  #jumpedMs = 0;
   #checkedAt = performance.now();
-
-  /** Milliseconds for which the machine was suspended, or by which its clock was set forward. Included in `now()`. */
-  get jumpedMs(): number {
-    return this.#jumpedMs;
-  }
 
   now(): number {
     const monotonic = performance.now();
     if (monotonic - this.#checkedAt >= CHECK_INTERVAL_MS) this.#checkForJump(monotonic);
-    return monotonic + this.#jumpedMs;
+    return monotonic + this.jumpedMs;
   }
 
   #checkForJump(monotonic: number): void {
@@ -39,6 +39,6 @@ export class SuspendAwareTime {
     this.#checkedAt = monotonic;
     const gained = offset - this.#offset;
     this.#offset = offset;
-    if (gained >= MIN_JUMP_MS) this.#jumpedMs += gained;
+    if (gained >= MIN_JUMP_MS) this.jumpedMs += gained;
   }
 }
