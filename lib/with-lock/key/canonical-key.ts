@@ -39,7 +39,7 @@ const MAY_DIFFER = new RegExp(
     // A letter that may be upper-case, before or after an "@".
     String.raw`@(?:(?<=[A-Z\P{ASCII}][^:@]*@)|[^:@]*[A-Z\P{ASCII}])`,
     // A segment that looks like a number, unless it is an integer in its usual form.
-    String.raw`(?:^|:)(?!(?:0|-?[1-9]\d*)(?::|$))(?:[-+.\d][-+.\deE]*|0[xboXBO][\dA-Fa-f]+)(?::|$)`,
+    String.raw`(?:^|:)(?!(?:0|-?[1-9]\d*)(?::|$))(?:[-+]?[.\d]+(?:[eE][-+]?\d+)?|0[xboXBO][\dA-Fa-f]+)(?::|$)`,
   ].join('|'),
   'u',
 );
