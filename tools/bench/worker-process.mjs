@@ -2,18 +2,18 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const LIMIT_MS = 60_000;
-
 /** V8 would take a process that waits for its turn for idle, shrink its heap, and discard its optimized code. */
 const NODE_FLAGS = ['--no-memory-reducer'];
 
 /** Runs a module of this folder in its own process, which answers one request after the other. */
 export class Worker {
   #child;
+  #limitMs;
 
-  constructor(file, args = [], { flags = [] } = {}) {
+  constructor(file, args = [], { flags = [], execPath, limitMs = 60_000 } = {}) {
+    this.#limitMs = limitMs;
     const execArgv = [...NODE_FLAGS, ...flags];
-    const options = { execArgv, serialization: 'advanced', stdio: ['ignore', 2, 2, 'ipc'] };
+    const options = { execPath, execArgv, serialization: 'advanced', stdio: ['ignore', 2, 2, 'ipc'] };
     this.#child = fork(new URL(file, import.meta.url), args, options);
     // `once()` rejects after an `error`.
     this.#child.on('error', () => undefined);
@@ -49,7 +49,7 @@ export class Worker {
   }
 
   async #answer() {
-    const [{ value, error }] = await once(this.#child, 'message', { signal: AbortSignal.timeout(LIMIT_MS) });
+    const [{ value, error }] = await once(this.#child, 'message', { signal: AbortSignal.timeout(this.#limitMs) });
     if (error !== undefined) throw new Error(error);
     return value;
   }

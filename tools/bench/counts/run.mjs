@@ -1,0 +1,165 @@
+// Counts the work for one lock: function calls, allocated bytes and instructions. Unlike times, counts repeat on a busy
+// machine. `npm run bench:counts -- --help` lists the options.
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { Agent, get } from 'node:http';
+import { basename } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { table } from '../../../test/support/markdown.mjs';
+import { readOptions } from '../../../test/support/options.mjs';
+import { installClones, prepare, startServer } from '../prepare.mjs';
+import { median } from '../statistics.mjs';
+import { Worker } from '../worker-process.mjs';
+import { instructionsOf, startCounting, underCallgrind } from './callgrind.mjs';
+import { SCENES } from './scenes.mjs';
+
+/** Each measure has its own process, because counting calls switches V8's optimizer off. */
+const MEASURES = {
+  calls: { title: 'Calls in the package', count: countCalls },
+  bytes: { title: 'Allocated bytes', count: countBytes },
+  app: { title: 'Instructions in the app', count: countInApp },
+  redis: { title: 'Instructions in Redis', count: countInRedis },
+};
+
+const RUNS_TO_WARM_UP = 4_000;
+/** V8 now and then compiles a function late. The median of a few batches leaves that out. */
+const BATCHES = 5;
+const RUNS_PER_BATCH = 400;
+/** Under Callgrind, an app takes a minute to start on a busy machine. */
+const LIMIT_MS = 600_000;
+/**
+ * Without these flags, V8's threads, hash seeds and heap sizes differ from process to process. Its last optimizer,
+ * TurboFan, is still compiling after 20,000 requests, which would count too. So the code stays in the tier before it.
+ */
+const REPEATABLE = [
+  '--predictable',
+  '--no-turbofan',
+  '--min-semi-space-size=1',
+  '--max-semi-space-size=1',
+  '--initial-old-space-size=1000',
+];
+
+const namesOf = (things) => ({ takes: 'NAMES', names: Object.keys(things), default: Object.keys(things).join(',') });
+const options = readOptions({
+  scenes: namesOf(SCENES),
+  measures: namesOf(MEASURES),
+  before: { takes: 'FOLDER', multiple: true, help: 'also counts a built clone of this package; can be repeated' },
+  functions: { help: 'lists the calls of each function' },
+  'no-build': { help: 'uses the package as it was built last' },
+});
+
+const agent = new Agent({ keepAlive: true });
+
+/** Starts Redis and an app, and ends them after `use`. `use` gets both, and a function that runs the scene. */
+async function withApp({ name, scene, measure }, { binary, execPath }, use) {
+  const { route, size = 1 } = SCENES[scene];
+  const redis = await startServer({ binary });
+  const app = new Worker('counts/app.mjs', [name, redis.url, measure], {
+    execPath,
+    flags: REPEATABLE,
+    limitMs: LIMIT_MS,
+  });
+  let nextId = 100_000;
+
+  /** One run follows the other, so that the commands are never batched. Resolves with the number of runs. */
+  async function run(weight) {
+    const times = Math.ceil(weight / size);
+    const firstId = nextId;
+    nextId += times;
+    if (route === undefined) await app.ask('call', { scene, firstId, times });
+    else await request(`${await app.ask('url')}/${route}`, firstId, times);
+    return times;
+  }
+
+  try {
+    await app.ready;
+    return await use({ app, redis, run });
+  } finally {
+    app.kill();
+    await redis.stop();
+  }
+}
+
+async function request(url, firstId, times) {
+  for (let id = firstId; id < firstId + times; id += 1) {
+    const [response] = await once(get(`${url}/${id}`, { agent }), 'response');
+    if ((await text(response)) !== String(id)) throw new Error(`${url} responds with ${response.statusCode}`);
+  }
+}
+
+async function warmUp(run) {
+  for (let runs = 0; runs < RUNS_TO_WARM_UP; runs += RUNS_PER_BATCH) await run(RUNS_PER_BATCH);
+}
+
+/** Resolves with how much the counter grows in one run. */
+async function growthOf(readCounter, run) {
+  const growths = [];
+  let count = await readCounter();
+  for (let batch = 0; batch < BATCHES; batch += 1) {
+    const times = await run(RUNS_PER_BATCH);
+    const before = count;
+    count = await readCounter();
+    growths.push((count - before) / times);
+  }
+  return median(growths);
+}
+
+function countCalls(subject) {
+  return withApp(subject, {}, async ({ app, run }) => {
+    await run(RUNS_PER_BATCH);
+    await app.ask('calls');
+    const times = await run(RUNS_PER_BATCH);
+    const functions = await app.ask('calls');
+
+    if (options.functions) listFunctions(functions, times);
+    return functions.reduce((sum, { count }) => sum + count, 0) / times;
+  });
+}
+
+function listFunctions(functions, times) {
+  for (const { url, functionName, startOffset, count } of functions.filter((each) => each.count >= times / 2)) {
+    const line = readFileSync(new URL(url), 'utf8').slice(0, startOffset).split('\n').length;
+    console.error(`${String(Math.round(count / times)).padStart(6)}  ${basename(url)}:${line}  ${functionName}`);
+  }
+}
+
+function countBytes(subject) {
+  return withApp(subject, {}, async ({ app, run }) => {
+    await warmUp(run);
+    return growthOf(() => app.ask('bytes'), run);
+  });
+}
+
+function countInApp(subject) {
+  return withApp(subject, { execPath: underCallgrind(process.execPath, 'node') }, async ({ app, run }) => {
+    await warmUp(run);
+    await startCounting(app.pid);
+    return growthOf(() => instructionsOf(app.pid), run);
+  });
+}
+
+async function countInRedis(subject) {
+  const { requireRedisServer } = await import('../../redis-server/provide-redis-server.ts');
+  return withApp(subject, { binary: underCallgrind(requireRedisServer(), 'redis-server') }, async ({ redis, run }) => {
+    await run(RUNS_PER_BATCH);
+    await startCounting(redis.pid);
+    return growthOf(() => instructionsOf(redis.pid), run);
+  });
+}
+
+prepare({ build: !options['no-build'], needsRivals: true });
+const builds = [{ folder: 'this build', name: 'nestjs-redis-lock' }, ...installClones(options.before)];
+
+const rows = [];
+for (const scene of options.scenes) {
+  for (const { folder, name } of builds) {
+    console.error(`${SCENES[scene].title}, ${folder}`);
+    const counts = [];
+    for (const measure of options.measures) counts.push(await MEASURES[measure].count({ name, scene, measure }));
+    rows.push([SCENES[scene].title, folder, ...counts.map((count) => Math.round(count).toLocaleString('en'))]);
+  }
+}
+agent.destroy();
+
+const titles = options.measures.map((measure) => MEASURES[measure].title);
+console.log(table(`ll${'r'.repeat(titles.length)}`, ['Scene', 'Build', ...titles], rows));
