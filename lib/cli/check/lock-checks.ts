@@ -104,12 +104,11 @@ export async function checkLocking(probe: Probe): Promise<Finding> {
   const value = new ValueGenerator().next();
   const shortens = false;
   const keepFor = 0;
-  const heldFor = 0;
 
   const steps = [
     probe.runOnLock(ACQUIRE, encodeAcquire({ value, ttl: TRIAL_TTL_MS, tokens: 1 })),
     probe.runOnLock(RENEW, encodeRenew(value, TRIAL_TTL_MS, shortens)),
-    probe.runOnLock(RELEASE, encodeRelease(value, keepFor, heldFor)),
+    probe.runOnLock(RELEASE, encodeRelease(value, keepFor)),
     probe.send((client) => client.del(...probe.keys('key', 'fence'))),
   ] as const;
   await Promise.allSettled(steps);

@@ -6,6 +6,7 @@ import {
   type AcquireOutcome,
   type AcquireRequest,
   type LockStore,
+  type ReleaseHints,
   type RenewOutcome,
 } from '../../engine/store/lock-store.interface.js';
 import { steadyNow } from '../../engine/time/clock.js';
@@ -160,14 +161,14 @@ export class QuorumLock {
   }
 
   /** Releases the key on all servers, as `LockStore.release()` does on one. Rejects with a `StoreFailure`. */
-  release(keepFor: number, heldFor: number): Promise<ReleaseOutcome> {
+  release(keepFor: number, hints?: ReleaseHints): Promise<ReleaseOutcome> {
     const { quorum, key, value } = this;
     this.#keepUntil = keepFor === 0 ? 0 : steadyNow(quorum.clock) + keepFor;
     this.#end('released');
 
     return broadcast<ReleaseOutcome, ReleaseOutcome>({
       ...quorum,
-      send: (node) => node.send((store) => store.release(key, value, keepFor, heldFor)),
+      send: (node) => node.send((store) => store.release(key, value, keepFor, hints)),
       decide: (votes) => {
         const outcome = decideReleased(votes);
         if (outcome === 'released') this.#keepTakenOnMajority(votes, keepFor);

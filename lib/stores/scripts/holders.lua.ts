@@ -1,4 +1,4 @@
-import { CLOCK_MS, DELETE_LOCK, fenceTtlFor } from './fencing.lua.js';
+import { CLOCK_MS, fenceTtlFor, SHORTEN_FENCE } from './fencing.lua.js';
 import { POLLER, RESERVED } from './lock-format.js';
 import { lua } from './lua-template.js';
 
@@ -67,7 +67,8 @@ export const HOLDERS = lua`
     if text == (stored or '') and not hasNewEnd then return leaseMs end
 
     if text == '' then
-      ${DELETE_LOCK}
+      ${SHORTEN_FENCE}
+      redis.call('DEL', key)
       return nil
     end
 

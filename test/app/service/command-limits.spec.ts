@@ -83,11 +83,11 @@ function dailyJob(firstTick: number): CronJob {
 
 // The first use of an app connects, loads the scripts and checks the permissions, so it is not counted.
 
-it('a free lock takes 9 commands', async () => {
+it('a free lock takes 8 commands', async () => {
   const locks = await startApp();
   await locks.withLock('first', () => undefined);
 
-  await expectAtMost(9, () => locks.withLock('second', () => undefined));
+  await expectAtMost(8, () => locks.withLock('second', () => undefined));
 });
 
 it('a holder and its waiter in another process take 49 commands', async () => {

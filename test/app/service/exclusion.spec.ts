@@ -10,6 +10,8 @@ import { startRedis, type RedisServer } from '../../support/redis-server.js';
 /** On a busy machine, it takes long until every caller of a crowd has had its turn. */
 const LONG_TIMEOUTS = { wait: HANG_TIMEOUT_MS, backendWait: HANG_TIMEOUT_MS };
 const HAND_OVERS = 50;
+const MINUTE = 60_000;
+const HOUR = 60 * MINUTE;
 
 describe('mutual exclusion', () => {
   let server: RedisServer;
@@ -92,6 +94,24 @@ describe('mutual exclusion', () => {
     expect([fence, others]).toEqual([expect.stringContaining('\x1ffence'), []]);
     expect(await server.command('PTTL', fence)).toBeGreaterThan(0);
   });
+
+  it.each([
+    ['acquired', HOUR, undefined],
+    ['extended', MINUTE, HOUR],
+    ['shortened', HOUR, MINUTE],
+  ])(
+    'a released lock leaves its fencing token for at most a minute after a long lease: %s',
+    async (key, ttl, newTtl) => {
+      const lock = await one.locks.acquire(key, { ttl });
+      if (newTtl !== undefined) await lock.extend(newTtl);
+      await lock.release();
+
+      const [fence = ''] = (await server.command('KEYS', `*lock:${key}\x1ffence`)) as string[];
+      const left = await server.command('PTTL', fence);
+      expect(left).toBeGreaterThan(0);
+      expect(left).toBeLessThanOrEqual(MINUTE);
+    },
+  );
 
   it('the event loop and other keys make progress while a crowd hands one lock over', async () => {
     const over = new AbortController();

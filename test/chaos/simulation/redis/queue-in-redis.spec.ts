@@ -4,7 +4,7 @@ import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
 import { ACQUIRE_OR_QUEUE } from '../../../../lib/stores/scripts/acquire-or-queue.script.js';
 import type { LockScript } from '../../../../lib/stores/scripts/define-script.js';
 import { FORCE_RELEASE } from '../../../../lib/stores/scripts/force-release.script.js';
-import { RELEASE } from '../../../../lib/stores/scripts/release.script.js';
+import { encodeLeaveQueue, encodeRelease, RELEASE } from '../../../../lib/stores/scripts/release.script.js';
 import { RENEW, RENEW_QUANTUM } from '../../../../lib/stores/scripts/renew.script.js';
 import { SILENT_MS } from '../../../../lib/stores/scripts/lock-format.js';
 import { CLUSTER_INBOX } from '../../../../lib/stores/scripts/queue.lua.js';
@@ -19,6 +19,9 @@ let server: SimulatedRedis;
 
 const run = (script: LockScript<unknown>, ...args: string[]): unknown =>
   server.run({ script, keys: keysOf(SPACE, 'a', script.keys), args });
+const release = (heldFor: number): unknown =>
+  run(RELEASE, ...encodeRelease(HOLDER, 0, { heldFor, longestTtl: Number(TTL) }));
+const leave = (inbox: string, offeredValue = ''): unknown => run(RELEASE, ...encodeLeaveQueue(inbox, offeredValue));
 
 /** A bug in these queue rules only causes short delays, so the simulated worlds would rarely or never detect it. */
 beforeEach(() => {
@@ -53,7 +56,7 @@ describe('the queue of a lock', () => {
     ])(
       'after a hold of %d ms, reserves the lock for the polling process only if its next poll is that close: %s',
       (heldFor, next) => {
-        run(RELEASE, HOLDER, '0', String(heldFor), '');
+        release(heldFor);
         expect(server.holder('a')).toBe(next);
       },
     );
@@ -62,15 +65,15 @@ describe('the queue of a lock', () => {
       [60, 'wanted'],
       [40, 'kept'],
     ])('reports the polling process to a holder that would keep the lock for another %d ms: %s', (ahead, status) => {
-      run(RELEASE, '', '0', '0', 'second');
+      leave('second');
       expect(
         RENEW_QUANTUM.decode(Number(run(RENEW_QUANTUM, HOLDER, TTL, '0', '1', String(ahead), '')), false).status,
       ).toBe(status);
     });
 
     it('passes the lock on if the polling process leaves', () => {
-      run(RELEASE, HOLDER, '0', '60', '');
-      run(RELEASE, '', '0', '0', 'polls');
+      release(60);
+      leave('polls');
       expect(server.holder('a')).toBe('reserved second');
     });
 
@@ -102,16 +105,16 @@ describe('the queue of a lock', () => {
       run(RENEW, HOLDER, left, '1', '0', '0', '');
       const messages: unknown[] = [];
       server.subscribe('first', (message) => void messages.push(message));
-      run(RELEASE, '', '0', '0', 'second');
+      leave('second');
       expect(messages.length).toBe(what === 'wakes' ? 1 : 0);
     },
   );
 
   it('after an unused grant, reserves the lock for the next process instead of granting it', () => {
     for (const inbox of ['first', 'second']) join(inbox, '', `1 host:2:${inbox}#1 1.0.0`);
-    run(RELEASE, HOLDER, '0', '0', '');
+    release(0);
     expect(server.holder('a')).toBe('host:2:first#1');
-    run(RELEASE, 'host:2:first#1', '0', '0', 'first');
+    leave('first', 'host:2:first#1');
     expect(server.holder('a')).toBe('reserved second');
   });
 

@@ -12,7 +12,7 @@ import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
 import { ACQUIRE_OR_QUEUE } from '../../../../lib/stores/scripts/acquire-or-queue.script.js';
 import { READ_RECORD } from '../../../../lib/stores/scripts/read-record.script.js';
 import { RECLAIM } from '../../../../lib/stores/scripts/reclaim.script.js';
-import { RELEASE } from '../../../../lib/stores/scripts/release.script.js';
+import { encodeLeaveQueue, encodeRelease, RELEASE } from '../../../../lib/stores/scripts/release.script.js';
 import { RENEW } from '../../../../lib/stores/scripts/renew.script.js';
 import { REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
 import { RESERVE } from '../../../../lib/stores/scripts/reserve.script.js';
@@ -95,8 +95,8 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(ACQUIRE_OR_QUEUE, inbox, value, ttl, 2, '', offer, ...floor),
     call(RENEW, value, ttl, 0, 2, oneOf([-1, 0, 3_000]), inbox, ...floor),
     call(RENEW, value, ttl, oneOf([0, 1]), 0, 0, ''),
-    call(RELEASE, oneOf(['', value]), 0, 0, inbox),
-    call(RELEASE, value, oneOf([0, 0, 1, 2_000]), oneOf([0, 3_000]), ''),
+    call(RELEASE, ...encodeLeaveQueue(inbox, oneOf(['', value]))),
+    call(RELEASE, ...encodeRelease(value, oneOf([0, 0, 1, 2_000]), { heldFor: oneOf([0, 3_000]), longestTtl: ttl })),
     call(REPLACE, value, oneOf(PLAIN), oneOf([ttl, -200]), 1),
     call(FORCE_RELEASE, 'news', oneOf(['', value])),
     call(RECLAIM, value, oneOf([0, ttl]), lastToken, graceEndsAt, startedAt, startedAt + oneOf([0, 1e6]), 'news'),

@@ -11,7 +11,7 @@ import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
 import { ACQUIRE_OR_QUEUE } from '../../../../lib/stores/scripts/acquire-or-queue.script.js';
 import { CLUSTER_INBOX, GRANTED } from '../../../../lib/stores/scripts/queue.lua.js';
 import { RECLAIM } from '../../../../lib/stores/scripts/reclaim.script.js';
-import { RELEASE } from '../../../../lib/stores/scripts/release.script.js';
+import { encodeLeaveQueue, encodeRelease, RELEASE } from '../../../../lib/stores/scripts/release.script.js';
 import { RENEW } from '../../../../lib/stores/scripts/renew.script.js';
 import { REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
 import { REVOKE } from '../../../../lib/stores/scripts/revoke.script.js';
@@ -79,10 +79,11 @@ function draw(keys: readonly [string, string], values: readonly string[], isInQu
     () => (mark ? call(ACQUIRE_OR_QUEUE, '', value, TTL, 3, '-', '') : call(ACQUIRE, value, TTL, 3)),
     () => call(ACQUIRE_OR_QUEUE, inbox, value, TTL, 2, comes, offer),
     () => call(RENEW, value, TTL, 0, 2, oneOf([0, 3_000]), inbox),
-    () => call(RELEASE, oneOf(['', value]), 0, 0, inbox),
+    () => call(RELEASE, ...encodeLeaveQueue(inbox, oneOf(['', value]))),
     () => call(RENEW, value, TTL, oneOf([0, 1]), 0, 0, ''),
     () => call(REPLACE, value, oneOf(PLAIN), TTL, 1),
-    () => call(RELEASE, value, oneOf([0, 0, TTL / 2]), oneOf([0, 3_000]), ''),
+    () =>
+      call(RELEASE, ...encodeRelease(value, oneOf([0, 0, TTL / 2]), { heldFor: oneOf([0, 3_000]), longestTtl: TTL })),
     () => call(FORCE_RELEASE, NEWS, oneOf(['', value])),
     () =>
       call(RECLAIM, value, oneOf([0, TTL]), oneOf(TIMES), oneOf([0, FUTURE, FUTURE]), oneOf(TIMES), oneOf(TIMES), NEWS),
