@@ -28,16 +28,10 @@ const RUNS_PER_BATCH = 400;
 /** Under Callgrind, an app takes a minute to start on a busy machine. */
 const LIMIT_MS = 600_000;
 /**
- * Without these flags, V8's threads, hash seeds and heap sizes differ from process to process. Its last optimizer,
- * TurboFan, is still compiling after 20,000 requests, which would count too. So the code stays in the tier before it.
+ * Without `--predictable`, V8's threads and hash seeds differ from process to process. V8's last optimizer, TurboFan, is
+ * still compiling after 20,000 requests, which would count too. So the code stays in the tier before it.
  */
-const REPEATABLE = [
-  '--predictable',
-  '--no-turbofan',
-  '--min-semi-space-size=1',
-  '--max-semi-space-size=1',
-  '--initial-old-space-size=1000',
-];
+const REPEATABLE = ['--predictable', '--no-turbofan', '--initial-old-space-size=1000'];
 
 const namesOf = (things) => ({ takes: 'NAMES', names: Object.keys(things), default: Object.keys(things).join(',') });
 const options = readOptions({
@@ -50,13 +44,17 @@ const options = readOptions({
 
 const agent = new Agent({ keepAlive: true });
 
-/** Starts Redis and an app, and ends them after `use`. `use` gets both, and a function that runs the scene. */
-async function withApp({ name, scene, measure }, { binary, execPath }, use) {
+/**
+ * Starts Redis and an app, and ends them after `use`. `use` gets both, and a function that runs the scene. By default the
+ * young generation is small, so that each batch has about the same number of garbage collections.
+ */
+async function withApp({ name, scene, measure }, { binary, execPath, youngMb = 1 }, use) {
   const { route, size = 1 } = SCENES[scene];
   const redis = await startServer({ binary });
+  const flags = [...REPEATABLE, `--min-semi-space-size=${youngMb}`, `--max-semi-space-size=${youngMb}`];
   const app = new Worker('counts/app.mjs', [name, redis.url, measure], {
     execPath,
-    flags: REPEATABLE,
+    flags,
     limitMs: LIMIT_MS,
   });
   let nextId = 100_000;
@@ -124,7 +122,8 @@ function listFunctions(functions, times) {
 }
 
 function countBytes(subject) {
-  return withApp(subject, {}, async ({ app, run }) => {
+  // V8 counts an object again when the garbage collector moves it. A large young generation makes that rare.
+  return withApp(subject, { youngMb: 64 }, async ({ app, run }) => {
     await warmUp(run);
     return growthOf(() => app.ask('bytes'), run);
   });
