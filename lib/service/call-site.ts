@@ -8,7 +8,10 @@ export class CallSite {
   static readonly #unknown = new CallSite();
   readonly stack?: unknown;
 
-  /** The call of `method` that is running now. Most calls of a burst are not recorded. */
+  /**
+   * Records where the app is calling `method` from. If the last recording was less than `MIN_INTERVAL_MS` ago, returns
+   * an unknown site instead.
+   */
   static sample(method: object): CallSite {
     const now = performance.now();
     if (now - recordedAt < MIN_INTERVAL_MS) return CallSite.#unknown;

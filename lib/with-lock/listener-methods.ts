@@ -24,7 +24,7 @@ import { callProcessor } from './processor-call.js';
 /** The methods that are already wrapped, by prototype. A second app in the process must not wrap them again. */
 const wrapped = new WeakMap<object, Set<object>>();
 
-/** An error passes two wrappers if a listener overrides another one and calls it. */
+/** Prevents logging an error twice. If a listener overrides another one and calls it, an error passes both wrappers. */
 const loggedErrors = new WeakSet<object>();
 
 /**
@@ -64,7 +64,8 @@ function logOnce({ target }: LockedMethod, error: unknown): void {
 
 function wrap(host: object, method: LockedMethod, kind: ListenerKind): void {
   const { propertyKey } = method;
-  // A wrapper on the subclass would hide the inherited method from the startup checks.
+  // Wrap an inherited method on the prototype that defines it. A wrapper on the subclass would hide that method from
+  // the startup checks.
   const owner = [host, ...prototypesOf(host)].find((each) => Object.hasOwn(each, propertyKey)) ?? host;
   const called = findMethod(owner, propertyKey);
   if (called === undefined || wrapped.get(owner)?.has(originalOf(called)) === true) return;

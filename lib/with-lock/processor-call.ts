@@ -77,7 +77,10 @@ function isDueToShutdown(thrown: unknown): boolean {
   return error instanceof LockClosedError || (error instanceof LockLostError && error.reason === 'shutdown');
 }
 
-/** Each job goes to the head of its queue, so the latest one has to go first. */
+/**
+ * Resolves when the job may go back to its queue. Each job is put at the head of the queue, so the jobs go back in
+ * reverse order of arrival, which preserves their order.
+ */
 function turnToRequeue(arrival: number): Promise<void> {
   const resumeAll = (): void => {
     for (const { resume } of returning.toSorted((one, other) => other.arrival - one.arrival)) resume();

@@ -1,4 +1,5 @@
-// What a processor's locks share with the wrapper around that processor, which is in ../processor-call.ts.
+// State that the `@WithLock()` decorators on a queue processor share with the processor's wrapper
+// (../processor-call.ts).
 import type { LockHandle } from '../../engine/lock/lock-handle.js';
 import { unlessAborted } from '../../engine/util/abort-listeners.js';
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
@@ -8,7 +9,10 @@ import { isProcessorLock } from './listener-options.js';
 
 export interface ActiveJob {
   readonly queueJob: QueueJob;
-  /** Set once a lock has been refused for a reason that sends the job back. Other decorators may replace an error. */
+  /**
+   * The lock error for which the job has to go back to its queue, if any. It is stored here because another decorator
+   * may replace the thrown error before the processor's wrapper sees it.
+   */
   refusal: unknown;
 }
 

@@ -30,7 +30,8 @@ export function isProcessorLock(method: LockedMethod): boolean {
 }
 
 /**
- * True if Nest calls the handler for an event. Kafka redelivers a refused event, and a long wait blocks a rebalance.
+ * True if Nest calls the handler for an event, except over Kafka. A Kafka handler keeps the ordinary time limits,
+ * because Kafka redelivers a refused event, and a long wait would block a rebalance.
  */
 export function isListenerRequest(execution: ExecutionContext): boolean {
   return handlesEvents(execution.getHandler()) && heartbeatsOf(execution.getArgByIndex(1)) === undefined;
@@ -48,15 +49,17 @@ export function isListenerCall({ method, self }: Pick<DirectCall, 'method' | 'se
 }
 
 /**
- * A handler is called directly if another decorator hides its lock from Nest. Only Kafka puts a `Delivery` in scope.
+ * Recognizes a Kafka event handler whose call has bypassed our interceptor, because another decorator hides
+ * `@WithLock()` from Nest. The sign is a `Delivery` in the async context, which only Kafka handlers have.
  */
 function isKafkaHandler(called: object | undefined): boolean {
   return called !== undefined && handlesEvents(called) && findMarker((each) => each instanceof Delivery) !== undefined;
 }
 
 /**
- * Lifts each of the two time limits, unless the decorator sets it, or says what to do when it is reached. The module's
- * `defaults` do not count: they are made for requests, whose senders can try again.
+ * Returns a listener's options, in which `wait` and `backendWait` are unlimited. A limit stays if the decorator sets
+ * it, or sets the policy for reaching it (`onBusy` or `onBackendError`). The module's `defaults` are ignored: they are
+ * meant for requests, whose senders can try again.
  */
 export function listenerOptionsOf(method: LockedMethod): ListenerOptions {
   const { lockOptions, policy } = method;
@@ -65,7 +68,8 @@ export function listenerOptionsOf(method: LockedMethod): ListenerOptions {
   const role = { isListener: true, isQueueJob: isProcessorLock(method) };
   const always = limitsOutage ? role : { ...role, backendWait: Infinity };
 
-  // This listener needs no other time limit, but its backlog still has to raise the alarms.
+  // The decorator already waits for ever, so no limit has to be lifted. `asListener` is still set, so that a growing
+  // backlog of events is reported.
   if (wait === Infinity) return { ...always, asListener: { waitsForCaller: false, minWait: Infinity } };
   if (wait !== undefined || policy.onBusy !== 'throw') return always;
   return { ...always, wait: Infinity, asListener: { waitsForCaller: reentry === undefined } };

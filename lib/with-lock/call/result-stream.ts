@@ -31,7 +31,10 @@ function carriesData({ pipe, readable, writable }: NodeStream): boolean {
   return typeof pipe === 'function' && typeof (readable ?? writable) === 'boolean';
 }
 
-/** A locked `connect()` opens a socket for later use. A child process's `stdout` is a socket too, but has no address. */
+/**
+ * True for a network connection. A method such as `connect()` returns one for later use, so it must not keep the lock.
+ * A child process's `stdout` is a `Socket` too, but has no remote address, and so counts as an ordinary stream.
+ */
 function isConnection(stream: NodeStream): boolean {
   return stream instanceof Socket && (stream.connecting || stream.remoteAddress !== undefined);
 }
@@ -64,7 +67,8 @@ export function failStream(stream: ResultStream, error: Error): void {
   if (isNodeStream(stream)) {
     stream.on('error', () => undefined);
     stream.destroy?.(error);
-    // `pipe()` does not look at its source's state, so a later destination would wait for ever.
+    // `pipe()` does not check whether its source is destroyed, so a destination that is attached later would wait for
+    // ever. Replace `pipe()` with a version that emits the error and destroys the destination.
     const value = (destination: NodeStream): NodeStream => {
       process.nextTick(() => {
         stream.emit('error', error);
@@ -74,7 +78,8 @@ export function failStream(stream: ResultStream, error: Error): void {
     };
     Reflect.defineProperty(stream, 'pipe', { value, writable: true, configurable: true });
   } else if (stream instanceof ReadableStream && !stream.locked) {
-    // A later reader would take a cancelled stream for an empty one. It cannot get past a reader that is never released.
+    // To a later reader, a cancelled web stream would look like an empty one. So cancel it through a reader that is
+    // never released. The stream then stays locked, and a later `getReader()` throws.
     ignoreFailure(stream.getReader().cancel(error));
   } else {
     addAbortSignal(AbortSignal.abort(error), stream);

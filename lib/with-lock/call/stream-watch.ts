@@ -13,10 +13,13 @@ import { failStream, isNodeStream, type NodeStream, type ResultStream } from './
  */
 const MAX_UNREAD_MS = 30_000;
 
-/** No event reports that a stream has lost its reader. This is short beside the default `wait` of the next caller. */
+/**
+ * How often a stream is polled, because no event reports that it has lost its reader. The interval is short compared
+ * with the default `wait` of the next caller.
+ */
 const CHECK_INTERVAL_MS = 250;
 
-/** All locks on a stream share its listeners, because Node warns of a leak from the eleventh on. */
+/** All locks on one stream share one watch, because Node warns of a leak if an event has more than ten listeners. */
 const watches = new WeakMap<ResultStream, StreamWatch>();
 
 /**
@@ -57,7 +60,8 @@ class StreamWatch {
     finished(stream as Duplex, { error: false }, end);
     if (isNodeStream(stream)) {
       stream.on(errorMonitor, end);
-      // A client may come and go between two checks. `pipe()` resumes its source.
+      // A destination may be piped and closed again between two checks. `pipe()` makes its source emit `resume`, so
+      // record the destinations on that event too.
       stream.on('resume', () => this.#noteDestinations());
     }
     this.#checkLater();
@@ -89,7 +93,8 @@ class StreamWatch {
       return;
     }
 
-    // Counting checks, and not time, leaves out a stall of the event loop, during which nobody could read.
+    // Add the interval instead of the elapsed time. While the event loop is blocked nobody can read, so that time must
+    // not count as unread.
     this.#unreadMs += CHECK_INTERVAL_MS;
     if (this.#unreadMs >= MAX_UNREAD_MS) this.#giveUp(stream);
     else if (isNodeStream(stream) && !this.#noticesCalls) this.#noticeCalls(stream);
@@ -98,7 +103,8 @@ class StreamWatch {
   #noteDestinations(): void {
     const stream = this.#stream.deref();
     const ends = stream !== undefined && isNodeStream(stream) ? pipeEndsOf(stream) : [];
-    // When a response closes, the pipes end at the `Transform` before it. The response is still the destination.
+    // In `source.pipe(transform).pipe(response)`, a response that closes is unpiped, and the pipes then end at the
+    // `Transform`. Keep the response as the recorded destination in that case.
     if (ends.length > 0 && (ends.some(takesData) || ends.every(hasBrokenOff))) this.#destinations = ends;
   }
 
@@ -109,8 +115,8 @@ class StreamWatch {
   }
 
   /**
-   * Some uses of a stream need no listener, so their calls are the only sign: a loop over `read()`, and writes to a
-   * `Transform` that has no output.
+   * Wraps `read()` and `write()` to notice two uses of a stream that add no event listener: a loop that calls `read()`,
+   * and writes to a `Transform` that produces no output.
    */
   #noticeCalls(stream: NodeStream): void {
     this.#noticesCalls = true;
@@ -155,8 +161,10 @@ function notReadError(target: string): RedisLockOptionsError {
 }
 
 /**
- * A stream with `emitClose: false` has no event for `destroy()`, and older streams do not have `closed`. A `Transform`
- * never closes if it ends its output before its input, or if it has no output and so no reader.
+ * True if the stream is over, although no event may say so. There are two cases:
+ * - It was destroyed. With `emitClose: false` that emits nothing, and older streams have no `closed` property.
+ * - It is a `Transform` that will never close: its output has ended before its input, or it has produced no output and
+ *   so has no reader.
  */
 function hasEndedSilently(stream: ResultStream): boolean {
   if (!isNodeStream(stream)) return false;
@@ -167,7 +175,10 @@ function hasEndedSilently(stream: ResultStream): boolean {
   return passesOn(stream) && (stream.readableEnded === true || isDrained);
 }
 
-/** False only if the stream is known to have no reader. A writer cannot be seen, so a writable stream is in use. */
+/**
+ * False only if the stream is known to have no reader. There is no way to detect a writer, so a writable stream always
+ * counts as in use.
+ */
 function mayBeInUse(stream: ResultStream): boolean {
   if (!isNodeStream(stream)) return stream instanceof WritableStream || stream.locked;
   if (isDestroyed(stream)) return false;
@@ -182,7 +193,8 @@ function isTransforming(stream: NodeStream): boolean {
   const { writableLength = 0, writableCorked = 0, readableLength = 0, readableHighWaterMark = 0 } = stream;
   const isFlushing = stream.writableEnded === true && stream.writableFinished === false;
   const hasInput = isFlushing || (writableLength > 0 && writableCorked === 0);
-  // With a full buffer, it waits for a reader. With its output ended, it often never finishes its last chunk.
+  // A `Transform` is not at work if its output buffer is full, because it then waits for a reader. Nor is it once its
+  // output has ended, because it then often never finishes its last chunk.
   const hasRoom = readableLength < readableHighWaterMark && stateOf(stream)?.ended !== true;
 
   return (passesOn(stream) && hasInput && hasRoom) || pipesOf(stream).filter(passesOn).some(isTransforming);
@@ -227,7 +239,10 @@ function isDestroyed(stream: NodeStream & { readonly stream?: NodeStream }): boo
   return (stream.destroyed ?? stream.stream?.destroyed) === true;
 }
 
-/** No public member lists a stream's pipes. Source: Node 26, and readable-stream 2 to 4, of which 2 and 3 have no array for one pipe. */
+/**
+ * A readable stream's internal state, which is needed because no public member lists its pipes. Source: Node 26, and
+ * readable-stream 2 to 4. In readable-stream 2 and 3, `pipes` is not an array if there is only one destination.
+ */
 interface ReadableState {
   readonly flowing?: boolean | null;
   /** True once the last chunk is in the buffer. */

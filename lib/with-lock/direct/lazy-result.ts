@@ -179,7 +179,10 @@ export class LazyResult extends Promise<unknown> implements Iteration {
   }
 }
 
-/** Iterates the result of a call that has already started. A stream still has that call's lock, and must not wait for it. */
+/**
+ * Iterates the result of a call that has already started. If that result is a stream, it still holds the call's lock.
+ * So it is iterated directly, because acquiring the lock again would wait for the stream itself.
+ */
 async function* iterateAfter({ method }: DirectCall, called: Promise<unknown>, iterate: () => Iteration): Iteration {
   const result = await called.catch(() => undefined);
   return yield* isAsyncIterable(result) && streamOf(method, result) ? result : iterate();

@@ -40,7 +40,8 @@ export function convertedKeysOf(
   const context = handlerContext(method.target, execution, args);
   const values = new Map<TemplatePart, unknown>();
   for (const { part, paths } of parts) {
-    // If any parameter gets the value as it is, the others are looked up by it.
+    // Several parameters may be derived from one raw value. If one of them receives it unchanged, the others are taken
+    // to be data that a pipe has looked up by it, so the raw value stays in the key.
     const raw = valueAt(part, context);
     const piped = paths.map((path) => fieldAt(args, path));
     const value = piped.includes(raw) ? raw : piped.find((each) => isSpellingOf(raw, each));
@@ -55,7 +56,11 @@ export function convertedKeysOf(
   return typeof keys === 'string' ? [keys] : keys;
 }
 
-/** A pipe may also drop the value, or load an entity or a list by it. `ParseArrayPipe` splits a string at its commas. */
+/**
+ * Whether the pipe's result can be the raw value in another form. It is not if the pipe has dropped the value, or has
+ * used it to load an entity or a list. A list only counts if the raw value is a list too, or a string with enough
+ * comma-separated items, as for `ParseArrayPipe`.
+ */
 function isSpellingOf(raw: unknown, piped: unknown): boolean {
   if (!isKeyValue(piped)) return false;
   if (!Array.isArray(piped) || Array.isArray(raw)) return true;

@@ -5,12 +5,15 @@ import { CLIENT_GONE } from '../../nest/transports/http.transport.js';
 import type { Closable } from '../../nest/transports/transport.interface.js';
 import { isDisconnected, transportOf } from '../../nest/transports/transports.js';
 
-/** The requests that wait on each connection. A request leaves its set, because the connection may outlive it. */
+/**
+ * For each connection, its requests that wait for a lock. A request is removed when its wait ends, because the
+ * connection may outlive it.
+ */
 const waitingByConnection = new WeakMap<Closable, Set<HangUp>>();
 
 /**
- * Aborts when a request's client has left. Most requests never wait for a holder, so the connection is only watched
- * once the engine listens.
+ * Aborts when a request's client has disconnected. Most requests get their lock without waiting, so the connection is
+ * only watched once the engine adds an abort listener.
  */
 export class HangUp extends CancellationToken {
   #waiting: Set<HangUp> | undefined;

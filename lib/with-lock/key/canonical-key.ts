@@ -29,12 +29,16 @@ const HASH_TAG = /\$?\{([^{}]+)\}/gu;
 const NEXT_SEGMENT = /(?<=.)(?<!\dT\d\d(?::\d\d)?):(?!\s|\/\/)/u;
 const SEGMENT_BOUNDARY = new RegExp(`(${NEXT_SEGMENT.source}|[{}])`, 'u');
 
-/** What a key needs in order to have another spelling. Performance: one expression is faster than several. */
+/**
+ * Matches a key that may differ from its canonical spelling. Performance: one regular expression is faster than
+ * several.
+ */
 const MAY_DIFFER = new RegExp(
   [
     // A character or a colon that a template escapes.
     String.raw`[%#{}\s]|:\/\/|\dT\d\d:`,
-    // An upper-case letter in a group of a UUID, or in a long hexadecimal ID, which has 8 digits on one side of it.
+    // An upper-case letter in a UUID, or in a long hexadecimal ID. In such an ID, each letter has at least 8 hex digits
+    // before or after it.
     String.raw`[A-FX](?:[\dA-Fa-f]{0,7}-|[\dA-Fa-f]{8}|(?<=[\dA-Fa-f]{8}))|-[\da-f]{0,11}[A-F]`,
     // A letter that may be upper-case, before or after an "@".
     String.raw`@(?:(?<=[A-Z\P{ASCII}][^:@]*@)|[^:@]*[A-Z\P{ASCII}])`,
@@ -61,12 +65,15 @@ export function canonicalKey(key: string, templates: readonly Literals[], spellI
   return canonical === key ? key : shortenLongKey(canonical);
 }
 
-/** The values of a shortened key can no longer be read. */
+/** True for a long key that was shortened with a hash. Its values can no longer be extracted. */
 export function isShortened(key: string): boolean {
   return HASH.test(key);
 }
 
-/** Performance: a quick test that most keys pass. They are canonical, unless a template has values inside a segment. */
+/**
+ * Performance: a quick test that most keys pass. A key that passes is already canonical, unless it comes from a
+ * template with a placeholder inside a segment, such as `seat-{0}`.
+ */
 export function isPlainKey(key: string): boolean {
   return !MAY_DIFFER.test(key);
 }
@@ -106,7 +113,10 @@ function respell(key: string, literals: Literals, spellId: SpellId): string {
   return keyFrom(literals, values, spellId);
 }
 
-/** The first segment says what kind of thing is locked, and is not escaped. Braces may be a Cluster's hash tag. */
+/**
+ * Returns the canonical spelling of a key by treating each segment as a value. The first segment, such as `order`,
+ * names the kind of resource, and is not escaped. Braces are kept, because they may be a Redis Cluster hash tag.
+ */
 function respellSegments(key: string, spellId: SpellId): string {
   const respellPiece = (text: string, index: number): string => {
     if (index % 2 === 1) return text;

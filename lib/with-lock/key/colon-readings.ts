@@ -62,7 +62,8 @@ function divisionsOf(key: string, literals: Literals): string[][] {
   const between = literals.slice(1, -1);
   const startOf = (cuts: Cuts, index: number): number => (cuts[index - 1] ?? 0) + (between[index - 1]?.length ?? 0);
 
-  // The latest cuts leave just enough text for the later values, so the search below meets no dead end.
+  // Find the last position at which each value can end and still leave text for the values after it. The search below
+  // stays within these positions, so it never has to backtrack from a dead end.
   const latest = between.reduceRight<Cuts>(
     (later, literal) => [text.lastIndexOf(literal, (later[0] ?? text.length) - literal.length - 1), ...later],
     [],

@@ -27,7 +27,10 @@ export class KnownTemplates {
   readonly #methods = new WeakSet<LockedMethod>();
   readonly #seen = new Set<string>();
   readonly #byFirstWord = new Map<string, Family>();
-  /** The beginnings of the templates for which even a plain key may not be canonical, such as `seat-` for `seat-{0}`. */
+  /**
+   * The prefixes of the templates that have a placeholder inside a segment, such as `seat-` for `seat-{0}`. A key with
+   * such a prefix may have another spelling even if it passes `isPlainKey()`.
+   */
   readonly #splittingPrefixes: string[] = [];
   readonly #listeners: MethodListener[] = [];
   #modulesRead = 0;
@@ -83,7 +86,8 @@ export class KnownTemplates {
   #isPlain(key: string): boolean {
     if (!isPlainKey(key) || this.#splittingPrefixes.some((prefix) => key.startsWith(prefix))) return false;
 
-    // One colon follows the template's word, so a value can only have one if there is a second.
+    // The first colon belongs to the template's prefix, as in `order:`. So without a second colon, no value contains
+    // one.
     const first = key.indexOf(':');
     if (!key.includes(':', first + 1)) return true;
 
@@ -95,7 +99,10 @@ export class KnownTemplates {
     return family !== undefined && (family.mayHaveReadings ??= mayHaveReadings(family.templates)).test(key);
   }
 
-  /** Modules may be loaded lazily, and a lock may be acquired before the app has started. */
+  /**
+   * Picks up new templates. This runs on each lookup, because modules may be loaded lazily, and a lock may be acquired
+   * before the app has started.
+   */
   #update(): void {
     if (this.#modulesRead !== this.modules.size) this.readMethods();
     while (this.#lockKeysRead < LITERALS_OF_LOCK_KEY.length) {

@@ -57,7 +57,10 @@ export class ScheduleCheck {
     throw new RedisLockOptionsError({ option: ignored, message });
   }
 
-  /** A lock only keeps runs from overlapping. The topmost lock decides, because all replicas reach it. */
+  /**
+   * Checks a scheduled method that has `@WithLock()` but no `@OnOneReplica()`. A lock only keeps runs from overlapping,
+   * so each replica may still run the job. The topmost lock is the one to check, because all replicas reach it.
+   */
   #checkWithoutJob(decorated: DecoratedMethod, stack: readonly LockedMethod[], schedule: MethodSchedule): void {
     const lock = decorated.method;
     const { decorator } = schedule;
@@ -84,7 +87,8 @@ export class ScheduleCheck {
       );
     }
 
-    // A tick that waits for this lock, or is dropped by it, can no longer be told from a manual call.
+    // `@WithLock()` above `@OnOneReplica()` runs first, and may delay or drop a tick. `@OnOneReplica()` could then no
+    // longer tell that tick from a manual call.
     if (isAboveJob) {
       throw lockError(
         lock,
@@ -111,7 +115,8 @@ export class ScheduleCheck {
     const asListener = isListener(object.constructor, lock.propertyKey, called) ? listenerOptionsOf(lock) : {};
     const { wait = asListener.wait ?? defaults.wait, minHold = defaults.minHold } = lock.lockOptions;
     const skipsOverlap = wait === 0 && lock.policy.onBusy !== 'throw';
-    // The replicas' intervals fire at any time of the period, not together.
+    // With `@Interval()`, each replica's timer fires at a different point in the period. So `minHold` has to cover at
+    // least half the period to count as keeping the other replicas out.
     const spread = schedule.decorator === '@Interval()' ? Number(schedule.options.timeout) / 2 : 0;
     const isExclusive = permitsIn(lock.lockOptions) === 1;
     const blocksOthers = isExclusive && minHold > wait && minHold >= spread;
@@ -126,7 +131,8 @@ export class ScheduleCheck {
   }
 
   /**
-   * Asks the class, because a decorator in between may have dropped the metadata of the function.
+   * Returns all lock decorators of the method. They are read from the class, because a decorator between them may have
+   * dropped the function's metadata.
    *
    * Performance: each class is read once for all of its methods.
    */
