@@ -1,6 +1,6 @@
 /*
- * An operator decides on a lock as it was shown some time ago. The CLI and the dashboard use these steps, so that the
- * release does not hit a caller that has acquired the lock since.
+ * Force-releases a lock only if it still has the holders that the operator saw. The CLI and the dashboard may have
+ * shown the lock some time ago, and the release must not hit a caller that has acquired it since.
  */
 
 /** Each renewal changes the value of a shared lock, so a release that names the value may have to be repeated. */
@@ -41,14 +41,14 @@ export async function releaseShown(steps: ShownLockSteps): Promise<ShownOutcome>
     const present = await steps.read();
     if (typeof present === 'string') return present;
 
-    // For the store, an empty value stands for any holder.
+    // The store treats an empty value as "release any holder", so it cannot release just this one.
     const { value } = present;
     if (value === '') return 'unidentified';
 
     // Redis compares the value, so a process that acquires the lock at this moment keeps it.
     if (await steps.tryRelease(value)) return 'released';
 
-    // Bytes that are not UTF-8 were read as this character, and never match.
+    // U+FFFD replaces bytes that are not valid UTF-8. A value that was decoded that way never matches the stored bytes.
     if (value.includes('\ufffd')) return 'unidentified';
   }
   return 'unsteady';

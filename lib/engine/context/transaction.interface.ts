@@ -16,7 +16,8 @@ export interface Transaction {
   /** The transaction rolls back instead of committing if one of the added locks is lost. */
   readonly commitGuard: { add(lock: { readonly loss: LockLostError | undefined }): void };
   /**
-   * Calls `listener` before each query is counted, in that query's async context. If it throws, the query fails unsent.
+   * Calls `listener` before each query, in that query's async context and before `queries` grows. If the listener
+   * throws, the query fails without being sent.
    */
   onQuery(listener: () => void): void;
   /** Calls `listener` once when the transaction ends, before the code that awaits its end continues. */

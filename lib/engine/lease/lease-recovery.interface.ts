@@ -13,9 +13,10 @@ export interface LeaseRecovery {
   graceEndsIn(key: string): number;
 
   /**
-   * Call this if a release has found another value in the key. If the release has reached a new server before the lease
-   * could be reclaimed, that value may be outdated, and only a reclaim can tell. Resolves with `true` if the server
-   * knows of no later holder. Never rejects.
+   * Call this if a release has found another holder's value in the key. After a restart or a failover, the release may
+   * have reached the new server before the lease was reclaimed. The other value may then be stale data, and not a sign
+   * of a lost lock. A reclaim finds out which it is. Resolves with `true` if the server knows of no later holder. Never
+   * rejects.
    */
   tryReclaimReleased(lease: HeldLease): Promise<boolean>;
 }

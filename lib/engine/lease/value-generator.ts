@@ -72,7 +72,10 @@ export function isOwner(value: string): boolean {
   return EXCLUSIVE_VALUE.test(value);
 }
 
-/** The values that processes with this package have among what a key holds. No other holder can reclaim a lock. */
+/**
+ * Splits a key's stored value into the values of its holders. Leaves out values that this package has not written,
+ * because other programs cannot reclaim a lock.
+ */
 export function holderValuesOf(stored: string): readonly string[] {
   if (permitsPrefixOf(stored) === '') return isOwner(stored) ? [stored] : [];
 

@@ -107,7 +107,9 @@ export class Claim {
     return this.#users > 0 && this.lock.isHeld && !this.#isAbandoned;
   }
 
-  /** Whether this claim keeps out every caller that one with these permits would keep out. */
+  /**
+   * Whether this claim is at least as restrictive as a lock with these `permits`, so that such a call may borrow it.
+   */
   covers(permits: number): boolean {
     return this.permits === EXCLUSIVE || this.permits === permits || (this.permits < permits && permits !== READERS);
   }
@@ -122,12 +124,14 @@ export class Claim {
       claim.lender === undefined || (claim.#users > 0 && outer.some((each) => each.#isWithin(claim)));
     const parent = this.findNearest(isParent) as Claim;
     parent.#users += 1;
-    // This claim may end before the borrower asks for its turn, and then has to pass these turns on.
+    // Create the turns now, and not when the borrower asks for its turn. This claim may end before that, and its end
+    // has to pass the turns on to its own lender.
     this.#innerTurns ??= new Turns();
 
     const borrower = new Claim(this.lock, this.#isOnePermit ? this.permits : permits, this);
     borrower.#parent = parent;
-    // The storage would reject the later writes of an outer call, if its inner call wrote with a greater token.
+    // An inner call uses the fencing token of its running outer call. If it wrote with a greater token, the app's
+    // storage would reject the outer call's later writes.
     const running = outer.find(({ lock, isCallOver }) => lock === this.lock && !isCallOver);
     borrower.#fencingToken = (running ?? this).fencingToken;
     borrower.#isResumed = running === undefined && this.wasKept;
@@ -149,25 +153,31 @@ export class Claim {
     for (const claim of borrowed) claim.#state = 'running';
   }
 
-  /** One permit of a semaphore is for one caller, however many the inner calls would allow. */
+  /**
+   * True if the claim is one permit of a semaphore. Inner calls that borrow it run one at a time, whatever their own
+   * `permits`.
+   */
   get #isOnePermit(): boolean {
     return this.permits !== EXCLUSIVE && this.permits !== READERS;
   }
 
   // Transactions
 
-  /** Calls `beforeEnd` once, when the last user is about to leave. It may call `keep()` for these transactions. */
+  /**
+   * Calls `beforeEnd` once, just before the claim ends. The callback may call `keep()`, so that the claim lasts until
+   * these transactions have ended.
+   */
   follow(transactions: readonly Transaction[], beforeEnd: () => void): void {
     this.#transactions = [...this.#transactions, ...transactions];
     this.#endListeners.push(beforeEnd);
   }
 
-  /** Whether `transaction` may keep this claim at its end, or one that cannot end before it. */
+  /** Whether `follow()` was called with `transaction`, on this claim or on one of its ancestors, which outlast it. */
   isFollowedFor(transaction: Transaction): boolean {
     return this.#transactions.includes(transaction) || this.#parent?.isFollowedFor(transaction) === true;
   }
 
-  /** Counts the handle with which a transaction keeps the claim. */
+  /** Marks the claim as kept by a transaction, and counts the transaction's handle as one more user. */
   keep(): this {
     this.#state = 'kept';
     this.#users += 1;

@@ -147,8 +147,9 @@ class JoinedLock implements LockState, LockWatcher {
   }
 
   /**
-   * The holder may hang in the middle of its work, so its other keys are left to expire. But an operator who has
-   * released one spelling wants the thing to be free, so the other spellings are released.
+   * Ends the other parts after one part was lost. Their keys are normally left to expire, because the holder may be
+   * stuck in the middle of its work. But if an operator has force-released a key and the lock has other spellings, the
+   * other parts are released at once: the operator wants the resource to be free.
    */
   #endOtherParts(lost: HeldLock, loss: LockLostError): void {
     const freesAll = loss.reason === 'forced' && this.locks.length > this.keys.length;
@@ -157,7 +158,8 @@ class JoinedLock implements LockState, LockWatcher {
     for (const claim of this.claims) claim.abandon();
 
     for (const part of others) {
-      // A key that its lender has acquired separately, and still uses, goes back to that lender.
+      // A borrowed key is not marked as lost if its lender still uses it, and has acquired it separately from the lost
+      // key. It just goes back to that lender.
       const ending = part.claims.filter(
         ({ lender, lock }) => lender === undefined || !lock.isShared || lock.acquiredTogether === lost.acquiredTogether,
       );
@@ -169,7 +171,10 @@ class JoinedLock implements LockState, LockWatcher {
     this.#unwatchLent();
   }
 
-  /** A lender may live much longer than this lock, and must not keep it in memory. */
+  /**
+   * Stops watching the borrowed keys. Their lender may live much longer, and its list of watchers would keep this lock
+   * in memory.
+   */
   #unwatchLent(): void {
     for (const lock of this.locks) {
       if (lock.isHeld && this.claimOn(lock.key)?.lender !== undefined) lock.unwatch(this);
@@ -209,8 +214,8 @@ class JoinedLock implements LockState, LockWatcher {
   }
 
   /**
-   * Hands off each part, and gives all keys the value of the first. So one ordinary ticket continues whichever spellings
-   * its bearer locks.
+   * Hands off each part, and then stores the first part's ticket value in all keys. So a single ticket works for
+   * whichever spellings of the key its recipient locks.
    */
   async handOff(handle: Pick<LockHandle, 'isHeld'>, duration?: number | string): Promise<string> {
     if (!handle.isHeld) throw this.loss ?? releasedError(this.#last().key);
@@ -231,17 +236,20 @@ class JoinedLock implements LockState, LockWatcher {
       .flatMap(([{ locks }, own]) => locks.map(({ key }) => [key, valueOf(own)] as const))
       .map(async ([key, value]) => this.context.store.replace?.(key, value, valueOf(ticket), KEEP_TTL));
 
-    // If that fails, the key stays taken until the ticket's time is up, and the bearer waits for it.
+    // If a replacement fails, that key stays locked until the ticket expires, and the ticket's recipient has to wait
+    // for it.
     await Promise.allSettled(replacements);
     return ticket;
   }
 
   release(): Promise<ReleaseOutcome> {
-    // A loss that is already due ends all parts, so no transaction keeps some of them.
+    // Check for an expired part first. Its loss ends all parts, so that no transaction goes on to keep the remaining
+    // ones.
     this.#check();
     this.#state = 'ended';
 
-    // Callers wait for the first key. It goes last, so that its next holder finds the others free.
+    // Release in reverse order. Other callers queue for the first key, so whoever gets it next finds the other keys
+    // free.
     const outcomes = this.#parts.toReversed().map((part) => part.release());
     this.#unwatchLent();
     if (outcomes.every((outcome) => outcome === RELEASED_LOCALLY)) return RELEASED_LOCALLY;

@@ -29,7 +29,9 @@ export class Turns {
   #count = 0;
   /** The fewest permits among the calls that have entered since `#count` was last 0. */
   #permits = READERS;
-  /** The turns that have taken over these ones, and apply from then on. */
+  /**
+   * Set once the lender has ended: the `Turns` of the next lender up, which handle this object's calls from then on.
+   */
   #successor: Turns | undefined;
 
   get #current(): Turns {
@@ -42,7 +44,12 @@ export class Turns {
     return awaited === undefined ? undefined : Turns.#wait(seats, awaited, limit);
   }
 
-  /** @param inner - the turns within the one that ends. If calls remain there, the ending turn must be exclusive. */
+  /**
+   * Ends one call's turn.
+   *
+   * @param inner - the turns of the calls that have borrowed from that call. Those that still run or wait move to this
+   *   object. If any still runs, the ending turn must have been exclusive.
+   */
   end(inner?: Turns): void {
     const turns = this.#current;
     const takesCallsOver = inner !== undefined && inner.#count > 0;
@@ -64,7 +71,10 @@ export class Turns {
     }
   }
 
-  /** The rule of `hasRoom()`, in constant time. */
+  /**
+   * Whether a call with these permits may start now. The same rule as `hasRoom()` in ../store/permits.ts, in constant
+   * time.
+   */
   #admits(permits: number): boolean {
     const isSameKind = (permits === READERS) === (this.#permits === READERS);
     return this.#count === 0 || (isSameKind && this.#count < Math.min(permits, this.#permits));
@@ -120,7 +130,8 @@ export class Turns {
     const wasEmpty = this.#count === 0;
     while (waiters.first !== undefined && this.#admits(waiters.first.awaited.permits)) this.#admit(waiters.first);
 
-    // A new call could join the running ones, so those that wait behind an exclusive call do too.
+    // If the running calls share the key and have room left, a newly arriving call could join them at once. So also
+    // admit the compatible waiters that are queued behind an exclusive call.
     const hasNewRoom = this.#permits === READERS ? wasEmpty : this.#count < this.#permits;
     if (hasNewRoom && this.#count > 0) this.#fill();
   }

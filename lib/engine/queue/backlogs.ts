@@ -25,10 +25,11 @@ interface Backlog {
 }
 
 /**
- * Times the waits of listeners, which have no deadline. What counts is how long their queue stands still: see
- * `WaitingListener.refusalAfter()`.
+ * Detects when event listeners, which wait without a deadline, are stuck in a key's queue. It measures how long the
+ * same caller has been first in that queue, and rejects a listener if `WaitingListener.refusalAfter()` returns an error
+ * for that time.
  *
- * Its one timer only runs while listeners wait.
+ * One timer checks all queues, and only runs while listeners wait.
  */
 export class Backlogs {
   readonly #backlogs = new Map<string, Backlog>();
@@ -102,7 +103,10 @@ function stalledMsOf({ requestedAt, options }: WaitRequest, { since }: Backlog, 
   return now - Math.max(since, requestedAt) - (options.minHold ?? 0);
 }
 
-/** An outage counts as movement, because it says nothing about the holder. */
+/**
+ * True if the queue has a new first waiter since the last check. Also true while Redis is failing, because a queue that
+ * stands still then is no sign of a stuck holder.
+ */
 function isMoving({ queue: { waiters }, first }: Backlog): boolean {
   return waiters.first?.request !== first || waiters.reason.kind === 'failure';
 }

@@ -137,7 +137,8 @@ const NO_LOCKS: readonly LockHandle[] = [];
 /**
  * The locks that the running code holds, the innermost first. Default: those of all engines.
  *
- * @param keys - Performance: ends the search at a call with all these keys, or a recursion would take quadratic time.
+ * @param keys - Performance: the search stops at the first lock that has all these keys. Otherwise each level of a
+ *   recursive locked method would walk all outer levels, which takes quadratic time.
  */
 export function locksInScope(engineId?: object, keys?: readonly string[]): readonly LockHandle[] {
   let locks: LockHandle[] | undefined;
@@ -146,7 +147,8 @@ export function locksInScope(engineId?: object, keys?: readonly string[]): reado
     if (lock?.hasKeys !== true || (engineId !== undefined && lock.engineId !== engineId)) continue;
 
     (locks ??= []).push(lock);
-    // The locks of stacked decorators are in markers, and need not be acquired from the outside in.
+    // Only stop at `scope.lock`, not at a lock in a marker. Markers carry the locks of stacked decorators, which are
+    // not always acquired from the outermost to the innermost.
     if (scope.lock !== undefined && keys?.every((key) => lock.keys.includes(key)) === true) break;
   }
   return locks ?? NO_LOCKS;

@@ -2,12 +2,15 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Claim } from '../lock/claim.js';
 import type { LockHandle } from '../lock/lock-handle.js';
 
-/** Not a scope, because code may hold thousands of such locks at once, and each call walks all scopes. */
+/**
+ * Locks from `acquire()` are tracked here, and not in the scope chain of async-scope.ts. Code may hold thousands of
+ * them at once, and each call walks that whole chain.
+ */
 const holders = new AsyncLocalStorage<ManualHolder>();
 
 /**
- * Stands for the code that follows a call of `acquire()`. Such a lock has no callback, so no scope shows which code is
- * its work. The code keeps one holder for as long as it waits for or holds any such lock.
+ * Identifies the code that continues after a call of `acquire()`. Such a lock has no callback, so no async scope shows
+ * which code runs under it. The code keeps the same `ManualHolder` for as long as it waits for or holds any such lock.
  */
 export class ManualHolder {
   #calls = 0;

@@ -19,7 +19,10 @@ export interface GiveUpNote {
   readonly callers: number;
   /** How many ms ago the first of them gave up. If the hold began after that, the note counts nobody. */
   readonly agoMs: number;
-  /** How many listeners are waiting. They are the same in each note, so they only raise the count to this number. */
+  /**
+   * How many listeners are waiting. Each note reports the same listeners again, so they are not added up. The count of
+   * callers is only raised to at least this number.
+   */
   readonly listeners: number;
   /** Whether one of them has waited for long. That stays noted for the rest of the hold. */
   readonly hasLateListener: boolean;

@@ -18,7 +18,8 @@ export interface ServerChange {
   /** Removes the value from the key, and keeps its former holder from reclaiming it. */
   revoke(revocation: Revocation): Promise<void>;
   /**
-   * Asks the server of this key whether reclaims still stand. Another process may know a server that this one missed.
+   * Asks this key's server whether this process's reclaims are still valid. They are not if another process has since
+   * reported a server that was in use in between, and that this process has missed.
    */
   confirmReclaims(key: string): Promise<boolean>;
 }
@@ -35,7 +36,10 @@ export interface ReclaimRequest {
 export interface Revocation {
   readonly key: string;
   readonly value: string;
-  /** A lease with a greater fencing token is not revoked. A waiter that has missed its grant uses the value again. */
+  /**
+   * A lease with a greater fencing token is not revoked. The value alone does not identify a lease, because a waiter
+   * that has missed its grant acquires the lock with the same value again.
+   */
   readonly lastToken: number;
 }
 

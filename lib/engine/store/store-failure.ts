@@ -27,8 +27,9 @@ export interface StoreFailureInit {
    */
   readonly outageMs?: number | undefined;
   /**
-   * The message for errors that an app gets, which must not have a server's address. Default: the reason for `cause`.
-   * Without a cause, the default is the message itself, which then has to be in this package's own words.
+   * The message for the errors that the app receives. It must not contain a server's address. By default, it is derived
+   * from `cause`. Without a cause, the failure's own message is used, so that message must not quote text from outside
+   * this package.
    */
   readonly publicMessage?: string | undefined;
   readonly cause?: unknown;

@@ -48,7 +48,8 @@ interface Unsent {
  * Listeners never give up, so no error shows that their events pile up. The class logs a listener that is behind, and
  * reports the listeners of a queue that does not move.
  *
- * It only has a timer while it has something to send. A note that fails is dropped, because outages have own alarms.
+ * The timer only runs while there are notes to send. A note that fails is dropped, because outages are reported
+ * separately.
  */
 export class StuckAlarm implements QueueListener {
   readonly #unsent = new Map<string, Unsent>();
@@ -141,7 +142,8 @@ export class StuckAlarm implements QueueListener {
       if (lock && deservesWarning(lock)) this.#warn(key, lock, lateListener);
     }
 
-    // A caller that meets a released key has hit a limit that the app has built with `minHold`.
+    // Leave out a key that is released, but still blocked by `minHold`. Its callers were refused by a rate limit that
+    // the app intends, not by a stuck holder.
     const recent = notes.filter(({ callers, lock }) => callers > 0 && lock?.isReleased !== true);
     const suspects = notes.filter(({ lock }) => lock && isSuspect(lock));
     await Promise.all([this.#addToList('recent', recent), this.#addToList('suspects', suspects)]);
@@ -172,13 +174,19 @@ export class StuckAlarm implements QueueListener {
   }
 }
 
-/** Whether giving up suggests a stuck lock. Callers without a time limit, like standby leaders, are merely stopped. */
+/**
+ * Whether this caller's giving up suggests a stuck lock. A caller with `wait: Infinity`, such as a standby leader,
+ * never times out. It was merely cancelled, so it does not count.
+ */
 function hintsAtStuckLock({ options, requestedAt, triesOnce }: WaitRequest, now: number): boolean {
   if (triesOnce === true || options.expectsRefusal === true || options.wait === Infinity) return false;
   return Math.min(options.wait, Math.round(now - requestedAt)) >= MIN_WAIT_MS;
 }
 
-/** If a key has several holders, the store does not know whether they still work or only `minHold` keeps them. */
+/**
+ * True if the app may be using a shared lock with `minHold` as a rate limit. For a key with several holders, the store
+ * cannot tell whether they are still working, or have released it and only `minHold` keeps it blocked.
+ */
 function mayBeLimit({ permits, minHold = 0, wait }: WaitOptions): boolean {
   return permits !== EXCLUSIVE && minHold >= Math.min(wait, SHOW_AFTER_MS);
 }

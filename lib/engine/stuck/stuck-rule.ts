@@ -8,7 +8,10 @@ const STUCK_CALLERS = 5;
 /** The dashboard and the CLI raise the alarm once the hold has lasted this long. They take it back when it ends. */
 export const SHOW_AFTER_MS = 10_000;
 
-/** A log line stays, so the log waits for longer. With the default `ttl`, a dead process's lock expires by then. */
+/**
+ * The hold time from which a warning is logged. It is longer than `SHOW_AFTER_MS`, because a log line cannot be taken
+ * back. With the default `ttl`, a dead process's lock has expired by then.
+ */
 export const WARN_AFTER_MS = 30_000;
 
 /**

@@ -17,7 +17,7 @@ export interface NativeTimer {
 /** The longest delay while a test has stubbed `setTimeout()`. Jest and Vitest time a test out after 5 s. */
 const MAX_STUBBED_DELAY_MS = 1_000;
 
-// An import would get the mock of an app's test.
+// An app's test may mock this module. That would affect an import, but not `getBuiltinModule()`.
 const timers = process.getBuiltinModule('node:timers');
 
 /** Like `setTimeout()`. It reads that global at each call, so fake timers take effect whenever they are installed. */

@@ -3,7 +3,7 @@
  * test advances its timers to flush a socket or to deliver a result, so such steps are scheduled here.
  */
 
-// An import would get the mock of an app's test.
+// An app's test may mock this module. That would affect an import, but not `getBuiltinModule()`.
 const { MessageChannel } = process.getBuiltinModule('node:worker_threads');
 
 // These are Node's real functions only if this package is loaded before a test installs fake timers.

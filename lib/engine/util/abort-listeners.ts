@@ -5,7 +5,9 @@ export interface AbortHandler {
   handleEvent(): void;
 }
 
-/** The handlers of one signal. They share a listener, because some signals warn of a leak from the eleventh on. */
+/**
+ * The handlers of one signal. They share one listener, because some signals warn of a leak if they have more than ten.
+ */
 interface Subscription {
   readonly handlers: Set<AbortHandler>;
   readonly listener: () => void;

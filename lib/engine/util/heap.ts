@@ -26,7 +26,10 @@ export function memoryUse(): MemoryUse {
   return { heap, external };
 }
 
-/** Like `heap`, but with the gaps between lasting objects, which count towards its limit too. */
+/**
+ * Like `MemoryUse.heap`, but includes the unused gaps between long-lived objects, which also count towards V8's heap
+ * limit.
+ */
 export function heapPagesSize(): number {
   return v8()
     .getHeapSpaceStatistics()
@@ -35,7 +38,10 @@ export function heapPagesSize(): number {
 
 let limits: MemoryUse | undefined;
 
-/** The `heap` at which lasting data ends the process, and by how much Buffers may grow. */
+/**
+ * Returns two limits: `heap` is the size at which long-lived data crashes the process, and `external` is by how much
+ * Buffers may grow.
+ */
 export function memoryLimits(): MemoryUse {
   limits ??= readLimits();
   return limits;
@@ -48,14 +54,15 @@ function readLimits(): MemoryUse {
   // that can be 96 of 160 MB. Node has no API for either part.
   const young = SEMI_SPACES * (flagValue('max-semi-space-size') ?? 0) * MB;
   const most = v8().getHeapStatistics().heap_size_limit - young;
-  // A much lower size is not in effect. An app may have loaded it into `NODE_OPTIONS` from a `.env` file.
+  // If the configured size is far below V8's actual limit, the flag is not in effect, so do not trust it. That happens
+  // when an app loads `NODE_OPTIONS` from a `.env` file after Node has started.
   const heap = Math.min(most, Math.max(configuredOldSpace(total), most - MAX_DEFAULT_YOUNG));
 
   // Buffers have no limit of their own. Half of the machine or the container leaves the rest to the heap.
   return { heap, external: total / 2 };
 }
 
-/** Node prefers the percentage. */
+/** The configured size of the old generation, in bytes. As in Node, the percentage flag overrides the absolute one. */
 function configuredOldSpace(total: number): number {
   const percentage = flagValue('max-old-space-size-percentage');
   if (percentage !== undefined) return (total * percentage) / 100;
@@ -64,7 +71,10 @@ function configuredOldSpace(total: number): number {
   return (flagValue('max-old-space-size') ?? resourceLimits.maxOldGenerationSizeMb ?? Infinity) * MB;
 }
 
-/** The last value counts, and 0 selects the default. */
+/**
+ * Reads a numeric Node flag. The last occurrence wins. Returns `undefined` if it is missing or 0, which selects the
+ * default.
+ */
 function flagValue(name: string): number | undefined {
   const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ').replaceAll('_', '-');
   const value = Number([...flags.matchAll(new RegExp(`--${name}=([\\d.]+)`, 'gu'))].at(-1)?.[1]);
@@ -82,7 +92,10 @@ export function collectGarbage(): void {
 
 let collect: NodeJS.GCFunction | undefined;
 
-/** The flag only affects contexts that are created while it is set, so the app gets no global `gc`. */
+/**
+ * Returns V8's `gc()` function. The `--expose-gc` flag only affects contexts that are created while it is set, so the
+ * app gets no global `gc`.
+ */
 function exposeCollector(): NodeJS.GCFunction {
   if (globalThis.gc !== undefined) return globalThis.gc;
 
