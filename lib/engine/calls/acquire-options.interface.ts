@@ -14,7 +14,10 @@ export interface AcquireOptions extends WaitOptions, HoldOptions {
   readonly ticket: string | undefined;
   /** The open transactions among the arguments of a locked method. */
   readonly transactions?: readonly Transaction[] | undefined;
-  /** A library's object for one more transaction, or `false` if no transaction may keep the lock. */
+  /**
+   * A database library's transaction object, in addition to those that are found automatically. `false` means that no
+   * transaction may keep the lock.
+   */
   readonly transaction?: object | false | undefined;
   /** True if the caller handles an event, whatever its `wait`. */
   readonly isListener?: boolean | undefined;

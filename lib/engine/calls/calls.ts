@@ -65,7 +65,8 @@ export class Calls {
 
   /** Acquires all `keys`, which are sorted and distinct, or none. */
   acquire(keys: Keys, options: AcquireOptions): Promise<LockHandle> {
-    // Performance: only the hooks in database libraries ask which code holds a manual lock.
+    // Performance: `ManualHolder` tracks which code holds a lock from `acquire()`. Only our hooks in database libraries
+    // need that, so skip it if the app has no such library.
     const needsHolder = options.isManual === true && this.#transactionFinder?.hasLibraries === true;
     if (needsHolder) return ManualHolder.acquire((holder) => this.#acquireMonitored(keys, options, holder));
     return this.#acquireMonitored(keys, options, undefined);
@@ -90,7 +91,8 @@ export class Calls {
     const shared = outer.length === 0 ? undefined : lockToShare(outer, keys, options);
     if (shared === undefined) checkOptions(keys, options, this.#context.store);
 
-    // 3. Decide whether the keys from the store are enough.
+    // 3. A plain call just acquires its keys. A call with other spellings, transactions or keys that an outer call
+    //    holds goes through `LockAssembler`.
     const spellings = this.#spellingsOf(keys, options, shared);
     const isPlain =
       spellings === undefined && transactions.all.length === 0 && !outer.some((lock) => hasAny(lock, keys));
@@ -114,7 +116,8 @@ export class Calls {
     const hasOthers = convertedKeys !== undefined || keys.some((key) => this.otherSpellingsOf(key, isName).length > 0);
     if (!hasOthers) return undefined;
 
-    // A call that shares a lock must not wait for a spelling that this lock lacks. Its holder may be waiting for the lock.
+    // If the call shares an outer lock, skip the spellings that the outer lock lacks. The holder of such a spelling may
+    // be waiting for the outer lock, so waiting for that holder could deadlock.
     const otherSpellingsOf = (key: string): readonly string[] =>
       this.otherSpellingsOf(key, isName).filter((each) => shared === undefined || covers(shared, each));
     return [
@@ -136,7 +139,8 @@ export class Calls {
 
   #acquireForCaller(keys: Keys, given: AcquireOptions, parts: Parts | undefined): Promise<LockHandle> {
     const request = currentRequest();
-    // A listener outlives the request that has emitted its event.
+    // A listener inherits the async context of the request that emitted its event, but outlives that request. So it
+    // does not count as serving the request's client.
     const isForClient = request !== undefined && given.listener === undefined;
     const options = isForClient && given.wait > 0 ? { ...given, client: request.client } : given;
 
@@ -182,7 +186,10 @@ export class Calls {
     this.#keeper.follow(lock, { transactions, options, isAcquiredEarlier: true });
   }
 
-  /** The innermost lock that the running code holds, on `key` or on any key. The written spelling comes first. */
+  /**
+   * The innermost lock that the running code holds, on `key` or on any key. Looks for `key` as it was written first,
+   * and then for its other spellings.
+   */
   current(key?: string): LockHandle | undefined {
     const { engineId } = this.#context;
     if (key === undefined) return lockInScope(engineId);
@@ -200,8 +207,8 @@ function checkOptions(keys: Keys, options: AcquireOptions, store: EngineContext[
 }
 
 /**
- * Returns the caller's lock that was acquired with one of these very keys. Another spelling is not a reentry,
- * because the app may well mean another thing by it.
+ * Returns the outer lock that was acquired with one of `keys`, spelled exactly the same. Another spelling does not
+ * count as a reentry, because the app may mean a different resource by it.
  *
  * @throws {LockReentryError} unless the caller shares that lock, because it would wait for itself.
  */
@@ -216,7 +223,10 @@ function lockToShare(outer: readonly LockHandle[], keys: Keys, options: AcquireO
   throw new LockReentryError(keys.find((key) => held.keys.includes(key)) ?? held.key, details);
 }
 
-/** `lock` may itself share only some keys of a wider lock, whose other keys count too. */
+/**
+ * Whether the caller holds `key` through `lock`. If `lock` shares only some keys of an outer multi-key lock, the other
+ * keys of that outer lock count too.
+ */
 function covers(lock: LockHandle, key: string): boolean {
   return lock.has(key) || lock.locks.some(({ acquiredTogether }) => acquiredTogether.some((each) => each.key === key));
 }

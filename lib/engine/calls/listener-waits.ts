@@ -15,7 +15,7 @@ import { MemoryGauge } from './memory-gauge.js';
 /** How many listeners may wait without a time limit. Each one costs CPU time, however large the heap is. */
 export const MAX_WAITING_LISTENERS = 100_000;
 
-/** Like the heap, it is shared by all engines. */
+/** All engines share one gauge, because they share the heap. */
 const memory = new MemoryGauge();
 
 const NO_MEMORY = 'This process has no memory left for waiting events: see docs/decorator-reference.md#listeners.';
@@ -26,7 +26,7 @@ const DEADLOCK_MS = 60_000;
 /** The terms on which one listener may request its lock. */
 export interface Admission {
   readonly options: AcquireOptions;
-  /** Call it with the acquisition. Returns what the listener gets. */
+  /** Wraps the promise for the listener's lock. The listener has to await the returned promise instead. */
   follow(acquiring: Promise<LockHandle>): Promise<LockHandle>;
 }
 
@@ -111,7 +111,10 @@ export class ListenerWaits {
   };
 }
 
-/** A held key is not reported as busy, because `onBusy: 'skip'` would then drop the event without a word. */
+/**
+ * Wraps the single try that a listener gets while memory is scarce. If the key is held, the listener gets an error
+ * about memory. With a `LockNotAcquiredError`, `onBusy: 'skip'` would drop the event silently.
+ */
 function followSingleTry(acquiring: Promise<LockHandle>): Promise<LockHandle> {
   const trying = acquiring.catch((error: unknown) => {
     throw error instanceof LockNotAcquiredError ? noMemoryError(error.key as string) : error;

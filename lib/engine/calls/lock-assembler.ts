@@ -18,13 +18,22 @@ import { isDetached, type CallTransactions } from './transactions/call-transacti
 import type { DeadlockDetector, KeyWait } from './transactions/deadlock-detector.js';
 import type { FollowedCall, TransactionKeeper } from './transactions/transaction-keeper.js';
 
-/** Stops the wait of a call whose transaction has begun to keep one of its keys. No caller sees it. */
+/**
+ * Cancels a call's wait once its own transaction keeps one of its keys, so that the call can borrow that key instead.
+ * This error never reaches the caller.
+ */
 const KEPT = new Error('A transaction of this call keeps the key.');
 
-/** Stands for `wait: Infinity`, so that the oldest of such calls is a deadlock's victim. */
+/**
+ * Replaces `wait: Infinity` in deadlock detection. The victim is the call that would time out first, so a finite number
+ * makes that the oldest of the unlimited calls.
+ */
 const ENDLESS_MS = 1e12;
 
-/** Stops the wait of a deadlock's victim. It is not the caller's error, because other refusals are retried. */
+/**
+ * Cancels the wait of a deadlock's victim. It only becomes a `LockNotAcquiredError` afterwards, because
+ * `acquireSpellings()` would retry after such an error.
+ */
 class Deadlocked extends Error {
   constructor(
     readonly key: string,
@@ -34,7 +43,7 @@ class Deadlocked extends Error {
   }
 }
 
-/** A call whose lock is more than its keys from the store. */
+/** A call that needs more than its own keys from the store: it has other spellings or transactions, or borrows keys. */
 export interface AssemblyRequest extends FollowedCall {
   /** The keys as the caller wrote them. */
   readonly keys: Keys;
@@ -148,7 +157,8 @@ export class LockAssembler {
       spellings,
       claims.map(({ key }) => key),
     );
-    // Only the handle that the caller gets can be forgotten.
+    // `origin` serves to report a lock that the app forgot to release. Only the handle that the caller gets needs it,
+    // and that handle is a part only if the lock has just one.
     const origin = claims.length + missing.length === 1 ? options.origin : undefined;
     const partOptions = { ...options, origin, signal: limit.signal, calledAt: limit.since, isPart: true };
 
@@ -181,7 +191,10 @@ export class LockAssembler {
     return undefined;
   }
 
-  /** The `minHold` of a transaction's previous call keeps out everybody, also that transaction. */
+  /**
+   * Waits until the `minHold` of the transaction's previous call on this key is over. `minHold` applies to all callers,
+   * even to later calls in the same transaction.
+   */
   async #waitForMinHold({ lock, key }: Claim, limit: WaitLimit): Promise<void> {
     const minHoldLeft = lock.isHeld ? lock.minHoldLeft : 0;
     if (minHoldLeft === 0) return;
@@ -193,8 +206,9 @@ export class LockAssembler {
 }
 
 /**
- * A listener, and other work that nobody awaits, inherits the transaction in which it was started, but usually writes
- * outside it. So it has to see the commit, unless it is given that transaction.
+ * Returns the transactions from which the call may borrow keys. A listener, or other work that nobody awaits, inherits
+ * the transaction in which it was started, but usually writes outside it. So it has to wait for the commit, and only
+ * borrows from a transaction that was passed to it explicitly.
  */
 function lendingTransactionsOf({ transactions, options }: AssemblyRequest): CallTransactions {
   return isDetached(options) ? transactions.givenOnly : transactions;
@@ -211,9 +225,13 @@ async function waitForTurn(claims: readonly Claim[], limit: WaitLimit): Promise<
   }
 }
 
-/** A lock that only a transaction keeps begins anew for the call that borrows it. */
+/**
+ * For locks that only a transaction was still keeping: gives the borrowing call its own time limits and a new fencing
+ * token, as if it had just acquired them.
+ */
 async function resume(claims: readonly Claim[], options: AcquireOptions): Promise<void> {
-  // The limits apply to the whole lock, so they must not end it for a call that runs beside this one.
+  // Only exclusive claims set limits. The limits apply to the whole lock, so they could end it for another call that
+  // shares it.
   const alone = claims.filter(({ permits }) => permits === EXCLUSIVE).map(({ lock }) => lock);
   await HeldLock.setLimits(alone, options);
 

@@ -2,8 +2,9 @@ import { realNow } from '../time/real-time.js';
 import { collectGarbage, heapPagesSize, memoryLimits, memoryUse, type MemoryUse } from '../util/heap.js';
 
 /**
- * The fills from which memory is scarce. Beside a few calls, the growth is probably the app's own data, so it may go
- * further. Many calls have to stop earlier, because each garbage collection visits all their objects.
+ * The fill (see `MemoryGauge`) from which memory counts as scarce. With few calls waiting, the growth is probably the
+ * app's own data, so the threshold is higher. With many calls it is lower, because each garbage collection has to visit
+ * all their objects.
  */
 const SCARCE_FOR_FEW = 0.75;
 const SCARCE_FOR_MANY = 0.5;
@@ -11,13 +12,22 @@ const MANY_CALLS = 1_000;
 
 const EXHAUSTED = 0.9;
 
-/** Objects of an awkward size need half as much again in V8's pages. Below this fill, the pages need no check. */
+/**
+ * Objects that fit V8's heap pages badly can occupy 1.5 times their own size. Below this fill, even that cannot make
+ * memory scarce, so the size of the pages is not measured.
+ */
 const PAGES_MATTER = SCARCE_FOR_MANY / 1.5;
 
-/** The part of the remaining memory that is filled between two collections. V8's own come after half of it. */
+/**
+ * The gauge forces another garbage collection once this fraction of the remaining memory has filled. V8 on its own only
+ * collects after half of it.
+ */
 const COLLECTION_STEP = 1 / 3;
 
-/** During a shortage, the next collection is due after this many times the duration of the last one. That costs 5 %. */
+/**
+ * While memory is scarce, the pause between forced collections is this many times the duration of the last one. So they
+ * take about 5 % of the time.
+ */
 const RECHECK_SPACING = 20;
 
 /**
@@ -27,7 +37,7 @@ const RECHECK_SPACING = 20;
  */
 export class MemoryGauge {
   #calls = 0;
-  /** The lowest use that was seen since there were last no calls. */
+  /** The baseline: the lowest memory use since the last time that no call was waiting. */
   #lowest: MemoryUse = { heap: 0, external: 0 };
   /** The fill without garbage, as far as it is known. */
   #liveFill = 0;
@@ -54,7 +64,8 @@ export class MemoryGauge {
     this.#liveFill = Math.min(this.#liveFill, fill);
     const nextStep = Math.max(scarce, this.#liveFill + (1 - this.#liveFill) * COLLECTION_STEP);
     const hasGrown = this.#liveFill < EXHAUSTED && fill >= nextStep;
-    // Data that the app has dropped still counts until a collection, and a process that refuses calls may cause none.
+    // Memory that the app has freed only shows as free after a garbage collection. A process that refuses calls may
+    // allocate too little to trigger one, so force one from time to time.
     const mayHaveShrunk = this.#liveFill >= scarce && realNow() >= this.#recheckAt;
     if (hasGrown || mayHaveShrunk) this.#collect();
 

@@ -11,7 +11,7 @@ import type { TransactionKeeper } from './transactions/transaction-keeper.js';
 /** How many other keys a refusal names. */
 const MAX_NAMED_KEYS = 10;
 
-/** The refusals whose cause is known, so that guesses would only mislead. */
+/** The errors of deadlock victims. Their cause is known, so no hints about other possible causes are added to them. */
 const deadlockRefusals = new WeakSet<LockNotAcquiredError>();
 
 export function deadlockRefusal(error: LockNotAcquiredError, circle: ReadonlySet<string>): LockNotAcquiredError {
@@ -56,7 +56,10 @@ export function nameHeldLocks(
   }
 }
 
-/** Apps compare the error's key with their own, to tell their refusal from that of an inner call. */
+/**
+ * If the error names another spelling of a key, replaces it with the key as the caller wrote it. Apps compare
+ * `error.key` with their own key, to tell their own refusal from that of an inner call.
+ */
 export function useWrittenKey(error: RedisLockError, keys: Keys, otherSpellingsOf: OtherSpellings): void {
   const refused = error.key;
   if (refused === undefined || keys.includes(refused)) return;

@@ -8,7 +8,10 @@ import type { AcquireKeys, AcquireOptions, Keys } from './acquire-options.interf
 /** How long a caller may hold the canonical spelling of a key while it waits for another spelling. */
 const HOLD_AND_WAIT_MS = 1_000;
 
-/** A failure that comes again this soon did not have to be waited for. Redis may be refusing that key for good. */
+/**
+ * If Redis fails again this soon, it may be refusing that one key permanently. The call then waits for the failing
+ * group, instead of returning to the canonical queue in a tight loop.
+ */
 const MIN_RETURN_INTERVAL_MS = HOLD_AND_WAIT_MS / 2;
 
 /**
@@ -38,12 +41,13 @@ export async function acquireSpellings(
     const first = await acquireKeys(awaited, { ...options, wait: limit.leftMs, backendWait, isReturning });
     const parts = new Map([[awaited, first]]);
     const heldAt = steadyNow(limit.clock);
-    // A lease that is not renewed must not be used up by a wait.
+    // With `renew: false`, try the other groups only once, because waiting for them would use up the first lease.
     const patience = awaited === canonical && options.renew ? HOLD_AND_WAIT_MS : 0;
 
     try {
       for (const group of groups.filter((each) => !parts.has(each))) {
-        // A release would end a lock that was continued from a ticket.
+        // If the first lock came from a ticket, releasing it to start over would lose it for good. So keep it, and
+        // spend all the remaining `wait` on this group.
         const wait = Math.min(limit.leftMs, first.isContinued ? Infinity : patience);
         awaited = group;
         parts.set(group, await acquireKeys(group, { ...options, wait, backendWait, expectsRefusal: true }));
@@ -63,7 +67,10 @@ export async function acquireSpellings(
   }
 }
 
-/** The next local caller could otherwise take a lease over without Redis, and so get ahead during the outage. */
+/**
+ * Keeps the leases from being handed to the next caller in this process. A hand-over needs no Redis command, so that
+ * caller would overtake this one during the outage.
+ */
 function preventHandOver(parts: readonly LockHandle[]): void {
   for (const lock of parts.flatMap(({ locks }) => locks)) lock.stopRenewal();
 }

@@ -5,7 +5,8 @@ export type OtherSpellings = (key: string, isName?: boolean) => readonly string[
 
 /**
  * Groups all spellings of the keys in the order in which a call acquires them: the first spelling of each key, then the
- * second, and so on. A single key thus gives groups of one, which permits, readers and tickets need.
+ * second, and so on. For a single key, each group has one key. That matters because semaphores, read locks and tickets
+ * only work with one key at a time.
  */
 export function spellingGroupsOf(keys: readonly string[], otherSpellingsOf: OtherSpellings): Keys[] {
   const groups: Set<string>[] = [];

@@ -11,10 +11,16 @@ const FAILOVER_WINDOW_MS = 10_000;
 const MAX_RECENT_RELEASES = 1_024;
 const MAX_REVOKED = 1_024;
 
-/** Every process reports this many leases to a new server. Many more would delay the reclaims of a large fleet. */
+/**
+ * The most released leases that a process reports to a new server. Every process does so, and many more would delay the
+ * reclaims of a large fleet.
+ */
 const MAX_LAST_LEASES = 64;
 
-/** Redis remembers a key's last token for a minute. Later, a holder can get a smaller one if the clock was set back. */
+/**
+ * Older releases are not reported, because their fencing tokens no longer prove an order. Redis remembers a key's last
+ * token for a minute. After that, a later holder can get a smaller token if the server's clock was set back.
+ */
 const TOKEN_ORDER_MS = 50_000;
 
 interface RecentRelease {
@@ -69,7 +75,10 @@ export class EndedLeases implements EndedLeaseListener {
     }
   }
 
-  /** Keeps holders from reclaiming a lock that was taken from them, or that a caller of this process has had since. */
+  /**
+   * Reports the ended leases to a new server. That keeps a former holder from reclaiming a lock that was revoked, or
+   * that a caller in this process has held since.
+   */
   reportTo(change: ServerChange): void {
     for (const revocation of this.#revoked.values()) {
       if (change.concerns(revocation.key)) change.revoke(revocation).catch(() => undefined);

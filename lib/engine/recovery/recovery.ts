@@ -49,7 +49,7 @@ interface Round {
  */
 export class Recovery implements LeaseRecovery {
   readonly endedLeases: EndedLeases;
-  /** The change that has last concerned each lease. */
+  /** For each lease, the latest restart or failover of its server. */
   readonly #lastChange = new WeakMap<HeldLease, ServerChange>();
   /** The changes whose grace period still lasts, oldest first. */
   readonly #inGrace = new Set<ServerChange>();
@@ -93,8 +93,9 @@ export class Recovery implements LeaseRecovery {
   }
 
   /**
-   * This process may not get the message about its own forced release, so it reads whose lock it takes away. Call this
-   * before sending the command, and call the returned function once the command has succeeded.
+   * Reads the key's holder before a force-release, to record that its lease was revoked. This process cannot rely on
+   * receiving the notification of its own force-release. Call this before sending the command, and call the returned
+   * function once the command has succeeded.
    */
   prepareForceRelease(key: string): () => void {
     const { store } = this.context;
@@ -102,7 +103,10 @@ export class Recovery implements LeaseRecovery {
     return () => void reading?.then((stored) => stored !== null && this.#noteForced(key, stored));
   }
 
-  /** The holders of a shared key reclaim it with an estimate, which may exceed the key's last token. */
+  /**
+   * Records a force-release. For a shared key, the revocation has no token limit: its holders reclaim with an estimated
+   * token, which may exceed the key's last token, and so would escape the limit.
+   */
   #noteForced(key: string, { value, lastToken }: StoredLock): void {
     this.endedLeases.noteRevoked(key, value, permitsOf(value) === EXCLUSIVE ? lastToken : undefined);
   }
@@ -143,7 +147,8 @@ export class Recovery implements LeaseRecovery {
     }
     if (graceMs > 0) this.endedLeases.reportTo(change);
 
-    // 2. By the end of the grace period, another process may have contradicted a reclaim.
+    // 2. Wait for the end of the grace period, and check the leases again. Another process may have reported something
+    //    in the meantime that invalidates a reclaim.
     this.#inGrace.add(change);
     await this.#sleeper.sleep(graceMs);
     this.#inGrace.delete(change);
@@ -173,7 +178,8 @@ export class Recovery implements LeaseRecovery {
       const ttl = ttlUntil(clock.now(), lease.validUntil);
       const outcome = await change.reclaim({ key, value, ttl, lastToken }).catch(() => undefined);
 
-      // Unlike a renewal, this command can create the key. So a late copy must not outlast the release.
+      // If the command failed or was resent, a copy of it may still reach Redis, and recreate the key after the
+      // release. So have the cleaner remove the value.
       const isInDoubt = outcome === undefined || outcome.isResent;
       if (isInDoubt) cleaner.markInDoubt(value);
       if (isInDoubt || outcome.status === 'restored') restored.add(lease);
@@ -192,7 +198,10 @@ export class Recovery implements LeaseRecovery {
     return false;
   }
 
-  /** Marks the restored leases as lost if this process has missed a server, which may have granted their keys. */
+  /**
+   * Marks the restored leases as lost if another server was in use in between, without this process noticing. That
+   * server may have granted the same keys to others.
+   */
   async #confirm(change: ServerChange, restored: readonly Lease[]): Promise<void> {
     const isOpen = (lease: Lease): boolean => lease.isHeld && this.#lastChange.get(lease) === change;
 

@@ -6,7 +6,10 @@ export function isDetached({ reentry, isListener }: Pick<AcquireOptions, 'reentr
   return reentry === 'wait' || (isListener === true && reentry !== 'share');
 }
 
-/** The open transactions that one call may be in, by how the call knows them. */
+/**
+ * The open transactions that one call may be in, grouped by how they were found: passed to the call, around it in the
+ * async context, or inherited as a `TransactionStart`.
+ */
 export class CallTransactions {
   static readonly NONE = new CallTransactions([], [], []);
 
@@ -30,19 +33,22 @@ export class CallTransactions {
   }
 
   /**
-   * A loop that does not await its transactions passes each start on to all later ones. So the latest is the call's
-   * own.
+   * The most recent start whose transaction is still open, which counts as the call's own. A call can inherit several:
+   * if a loop opens transactions without awaiting them, each iteration also inherits the starts of the earlier ones.
    */
   get latestStart(): TransactionStart | undefined {
     return this.starts.findLast(({ transaction }) => transaction.isOpen);
   }
 
-  /** False if the call only knows the transaction by a start, and so may be a sibling. */
+  /**
+   * False if the call has only inherited the transaction's start. It may then be a sibling: concurrent work that is not
+   * in the transaction (see `TransactionStart`).
+   */
   isCertainlyIn(transaction: Transaction): boolean {
     return this.given.includes(transaction) || this.around.includes(transaction);
   }
 
-  /** False for a transaction that the call only knows by an earlier start than its latest. */
+  /** True if the call is certainly in the transaction, or if that is the transaction of its `latestStart`. */
   isOwn(transaction: Transaction): boolean {
     return this.isCertainlyIn(transaction) || this.latestStart?.transaction === transaction;
   }
@@ -52,7 +58,8 @@ export class CallTransactions {
   }
 
   /**
-   * The start under which other calls may borrow what this call keeps. An app that passes a transaction allows none.
+   * The start that another call must have to borrow the keys that `transaction` keeps for this call: see `mayBorrow()`.
+   * `undefined` if the app has passed the transaction explicitly. An inherited start is then not enough to borrow.
    */
   lendingStartFor(transaction: Transaction): TransactionStart | undefined {
     return this.#hasStartOf(transaction) && !this.given.includes(transaction) ? this.latestStart : undefined;
@@ -63,8 +70,9 @@ export class CallTransactions {
   }
 
   /**
-   * Whether the call may borrow a key that `transaction` keeps. A sibling that borrows would read old data. So a start
-   * only gives access to the keys of calls that had that same latest start.
+   * Whether the call may borrow a key that `transaction` keeps. A call that has only inherited the start may be running
+   * outside the transaction, and would read old data. So it may only borrow if the key was kept by calls with the same
+   * `latestStart`, or if the transaction of their start has ended.
    *
    * @param keptUnder - the `lendingStartFor()` of the calls that have used the key. `undefined` if one of them had
    *   none.

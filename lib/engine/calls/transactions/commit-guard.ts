@@ -8,21 +8,26 @@ import { EXCLUSIVE } from '../../store/permits.js';
 import type { AcquireOptions } from '../acquire-options.interface.js';
 import { isDetached } from './call-transactions.js';
 
-/** How a call's lock bears on the commits of its work. */
+/** Whether the loss of a call's lock, or of the locks around it, prevents the commits of the call's work. */
 export interface CommitTerms {
   readonly isGuarded: boolean;
   /** True if nobody awaits the call, so that its work is not under the locks around it. */
   readonly isDetached: boolean;
-  /** The call's decorated method. A borrowed lock has that of its lender. */
+  /**
+   * The call's decorated method. It is stored here because a borrowed lock's own `target` names the lender's method.
+   */
   readonly target?: string | undefined;
 }
 
 const USUAL_TERMS: CommitTerms = { isGuarded: true, isDetached: false };
 
-/** Performance: only has the locks whose terms are not the usual ones. */
+/** Performance: a lock with `USUAL_TERMS` gets no entry. */
 export const commitTerms = new WeakMap<LockHandle, CommitTerms>();
 
-/** A job or a leader may save its progress after a loss. The holder of a lock from `acquire()` checks it itself. */
+/**
+ * Whether losing this call's lock prevents the commit of its transactions. Jobs and leaders are exempt, because they
+ * may save their progress after a loss. So is a lock from `acquire()`, whose holder checks for a loss itself.
+ */
 export function guardsCommits({
   transaction,
   isName,
@@ -42,11 +47,15 @@ export function commitTermsOf(options: AcquireOptions): CommitTerms | undefined 
  * Refuses the commit of one transaction if a lock has been lost under which it ran a query. Another holder may have
  * written since. It does not matter whether the transaction is inside the lock or around it.
  *
- * A lock around a transaction never learns of it. So the transaction owns its guard, and calls it.
+ * If a transaction is opened inside a lock, the lock is never notified of it. So it is the transaction that owns the
+ * guard, and calls it.
  */
 export class CommitGuard {
   readonly #locks = new Set<Pick<HeldLock, 'loss'>>();
-  /** Performance: the next query under the same call does not look at each key again. */
+  /**
+   * Performance: the locks of the previous query. The next query skips them, instead of adding each of their keys
+   * again.
+   */
   #lastAdded: readonly LockHandle[] = [];
 
   constructor(private readonly transaction: Pick<Transaction, 'queries' | 'mayHaveUncountedWrites'>) {}
@@ -63,7 +72,8 @@ export class CommitGuard {
   /** Call it just before the commit. If it returns an error, roll back instead, and fail with that error. */
   refusal(): LockLostError | undefined {
     const { transaction } = this;
-    // The queries may have been uncounted, or sent from another async context.
+    // `onQuery()` misses a lock if the writes were not counted as queries, or were sent from another async context. So
+    // also add the locks under which the commit itself runs.
     const around = guardedLocksInScope();
     if (around.length > 0 && (transaction.queries > 0 || transaction.mayHaveUncountedWrites)) this.#addAll(around);
 
@@ -91,7 +101,8 @@ function guardedLocksInScope(): LockHandle[] {
 
   for (const lock of unreleasedLocksInScope()) {
     const terms = commitTerms.get(lock) ?? USUAL_TERMS;
-    // The stacked decorators of one method are one call.
+    // Stop after a call that nobody awaits, because the locks further out do not cover its work. The other
+    // `@WithLock()` decorators on the same method still belong to that call.
     const isSameCall = detached?.target !== undefined && detached.target === (terms.target ?? lock.target);
     if (detached !== undefined && !isSameCall) break;
 

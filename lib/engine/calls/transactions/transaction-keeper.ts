@@ -28,7 +28,10 @@ export interface FollowedCall {
   readonly options: Pick<AcquireOptions, 'target' | 'transaction' | 'isName' | 'isManual'>;
   /** Set for a lock from `acquire()`. */
   readonly holder?: ManualHolder | undefined;
-  /** True if the lock was acquired earlier, so that a transaction which the call has inherited since is newer. */
+  /**
+   * True if the lock was acquired before this point, as for a handler that locks before its pipes. A transaction that
+   * the call has inherited then counts as opened inside the lock.
+   */
   readonly isAcquiredEarlier?: boolean;
 }
 
@@ -62,7 +65,10 @@ export class TransactionKeeper {
     return new Set(this.#boundTo(transaction).map(({ claim }) => claim.key));
   }
 
-  /** Whether a call that waits holds up such keys. It counts as a part of the transaction if it could borrow one. */
+  /**
+   * Whether a waiting call keeps `transaction` from ending and releasing its keys. The call counts as part of the
+   * transaction if it could borrow one of those keys.
+   */
   isHeldUpBy(transaction: Transaction, call: CallTransactions): boolean {
     return this.#boundTo(transaction).some(({ start }) => call.mayBorrow(transaction, start));
   }
@@ -84,8 +90,8 @@ export class TransactionKeeper {
   }
 
   /**
-   * The claims on `key` that a call in these transactions may borrow from. While an outer call still runs under a kept
-   * lock, only its own inner calls may.
+   * The claims on `key` that a call in these transactions may borrow from. If a kept claim was itself borrowed from an
+   * outer call that still runs, only calls inside that outer call may borrow it.
    */
   lendersOf(key: string, transactions: CallTransactions, outer: readonly Claim[]): Claim[] {
     const isFree = ({ runningLenders: [running] }: Claim): boolean =>
@@ -114,7 +120,10 @@ export class TransactionKeeper {
     };
   }
 
-  /** Keeps each of the lock's claims when it ends, for the transactions that its work has used until then. */
+  /**
+   * Makes each of the lock's keys stay locked after its release, until the transactions that the call has used under it
+   * have ended.
+   */
   follow(lock: LockHandle, call: FollowedCall): void {
     for (const transaction of call.transactions.all) this.#locks.get(transaction)?.works.reconsider(lock);
 
@@ -139,7 +148,10 @@ export class TransactionKeeper {
     }
   }
 
-  /** A claim that is borrowed from an outer call in the same transaction is left to that call. */
+  /**
+   * Starts tracking the call's queries in each of its open transactions. Skips a transaction for which the claim is
+   * already tracked, such as by the outer call from which it was borrowed.
+   */
   #addWorks(claim: Claim, { transactions, options, holder, isAcquiredEarlier }: FollowedCall): Map<Transaction, Work> {
     const added = new Map<Transaction, Work>();
     if (options.transaction === false) return added;
@@ -157,8 +169,8 @@ export class TransactionKeeper {
         continue;
       }
 
-      // Unrelated calls may share a holder, so a holder does not prove that a query in an earlier transaction is
-      // theirs.
+      // Unrelated calls may share one `ManualHolder`. So the holder only identifies this call's queries in the call's
+      // own transaction, and not in an earlier one whose start it has inherited.
       const work = {
         claim,
         target: options.target,
@@ -173,7 +185,7 @@ export class TransactionKeeper {
     return added;
   }
 
-  /** Holds the claim until each of these transactions has ended, unless it keeps the claim's key already. */
+  /** Keeps the claim until all these transactions have ended. Skips a transaction that already keeps the same key. */
   #keep(claim: Claim, uses: ReadonlyMap<Transaction, Work>): void {
     const { key } = claim;
     const keepers: Transaction[] = [];
@@ -196,7 +208,8 @@ export class TransactionKeeper {
       this.#count(key, -1);
       void lock.releaseAfterCall();
     };
-    // A lost lock may still have its key. The transaction's next call would then wait for that key to expire.
+    // If the lock is lost, release it right away. Its key may still exist in Redis, and the transaction's next call
+    // would have to wait for that key to expire.
     const watcher = { onTrouble: () => !lock.hasKeys && release() };
     claim.lock.watch(watcher);
     this.#count(key, 1);
@@ -206,7 +219,8 @@ export class TransactionKeeper {
       const { kept } = this.#locksOf(transaction);
       const start = uses.get(transaction)?.standing.lendingStart;
       kept.set(key, { claim, start });
-      // When a later transaction ends, the keys that were kept under its start become free to borrow.
+      // The key may be kept under the start of another, later transaction. Once that one ends, `mayBorrow()` lets more
+      // calls borrow the key, so notify the waiting calls then.
       if (start?.transaction !== transaction) start?.transaction.onEnd(notify);
 
       transaction.onEnd(() => {
@@ -233,7 +247,8 @@ export class TransactionKeeper {
     this.#locks.set(transaction, locks);
     transaction.onEnd(() => {
       kept.clear();
-      // The start of this transaction may have hidden a waiting call's own.
+      // For a waiting call, this transaction may have been the `latestStart`. An earlier start now takes its place, so
+      // the call may have become able to borrow a key.
       notifyAll([...locks.waiters.values()]);
     });
     return locks;

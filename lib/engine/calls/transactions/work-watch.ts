@@ -7,7 +7,10 @@ import type { LockHandle } from '../../lock/lock-handle.js';
 import { locksInScope } from '../../scope/async-scope.js';
 import { ManualHolder } from '../../scope/manual-holder.js';
 
-/** How a call knows a transaction: see the methods of `CallTransactions`. */
+/**
+ * How sure it is that a call is in a transaction: the results of `isCertainlyIn()`, `isOwn()` and `lendingStartFor()`
+ * in `CallTransactions`.
+ */
 export interface Standing {
   readonly isCertain: boolean;
   readonly isOwn: boolean;
@@ -21,7 +24,7 @@ export interface Work {
   readonly target: string | undefined;
   /** Set for a lock from `acquire()`. */
   readonly holder: ManualHolder | undefined;
-  /** An inner call that knows the transaction better replaces this. */
+  /** Replaced by the standing of an inner call, if that call is certainly in the transaction. */
   standing: Standing;
   /** True once a query came from the call's own code. */
   hasQueried: boolean;
@@ -33,15 +36,21 @@ export interface Work {
  * Attributes the queries of one transaction to the calls that hold a lock in it, and refuses those that would read old
  * data.
  *
- * A snapshot hides what the previous holder has committed since. So a lock is *late* unless the transaction's first
- * query was part of its work, or ran while the transaction kept it. That does not depend on how long the call has
- * waited, so an app's first test finds a late lock.
+ * If a transaction takes its snapshot before a lock is acquired, it cannot see what the lock's previous holder commits
+ * in between. So a lock counts as *late* unless the transaction's first query ran under it, or while the transaction
+ * kept it. The rule does not depend on whether the call had to wait, so an app's first test finds a late lock.
  */
 export class WorkWatch {
   readonly #works = new Map<Claim, Work>();
-  /** Performance: a call leaves this set with its first query, so that a batch of such locks takes linear time. */
+  /**
+   * The calls with a lock from `acquire()` that have not queried yet. Performance: each query scans this set, so
+   * removing a call at its first query keeps a batch of such locks at linear time.
+   */
   readonly #manualWorks = new Set<Work>();
-  /** Performance: the locks whose works have all queried, so that a query does not look at each key again. */
+  /**
+   * Performance: the locks under which a query has already run. Later queries skip them, instead of checking each key
+   * again.
+   */
   readonly #queriedLocks = new WeakSet<LockHandle>();
   readonly #lateLocks = new WeakSet<HeldLock>();
 
@@ -57,11 +66,11 @@ export class WorkWatch {
     const { claim } = work;
     this.#works.set(claim, work);
     if (work.holder !== undefined) this.#manualWorks.add(work);
-    // A borrowed lock is as late as it was for its first call.
+    // Only the call that acquired a lock can make it late. Borrowing the lock does not change that.
     if (mayBeLate && claim.lender === undefined) this.#lateLocks.add(claim.lock);
   }
 
-  /** Call it before adding works to a lock. */
+  /** Makes the next query check this lock again. Call it before `add()` for any of the lock's claims. */
   reconsider(lock: LockHandle): void {
     this.#queriedLocks.delete(lock);
   }
@@ -78,8 +87,8 @@ export class WorkWatch {
 
   hasUsed({ standing, hasQueried, queriesBefore }: Work): boolean {
     const { transaction } = this;
-    // A loader may send the work's query in the async context of another call. So any query counts, unless the call may
-    // be a sibling.
+    // A batching loader may send this call's query from another call's async context. So if the call is certainly in
+    // the transaction, any query since it began counts. Otherwise only queries from its own code do.
     const hasRunQuery = standing.isCertain ? transaction.queries !== queriesBefore : hasQueried;
     return transaction.isOpen && (hasRunQuery || (standing.isOwn && transaction.mayHaveUncountedWrites));
   }
@@ -111,7 +120,8 @@ export class WorkWatch {
   /** The works that the running code is a part of. */
   #runningWorks(locks: readonly LockHandle[]): Work[] {
     const scoped = locks.flatMap(({ claims }) => claims.flatMap((claim) => this.workOf(claim) ?? []));
-    // A helper that awaits something before `acquire()` does not mark its caller. So only a sibling is left out.
+    // If a helper function awaits something and then calls `acquire()`, the helper's caller does not inherit the
+    // `ManualHolder`. So the holder only has to match for a call that may be outside the transaction.
     const manual = [...this.#manualWorks].filter(
       ({ standing, holder }) => standing.isCertain || holder === ManualHolder.current,
     );
