@@ -19,8 +19,8 @@ interface Note {
 }
 
 /**
- * The notes and lists of a `MemoryServer`, as `GiveUpStore` describes them. They are not members of the server, because
- * another version of this package in the same process may have created it.
+ * The give-up notes and lists of a `MemoryServer`, as `GiveUpStore` describes them. They are stored outside the server
+ * object, because another version of this package in the same process may have created that object without them.
  */
 export class MemoryGiveUps {
   static readonly #ofServers = new WeakMap<MemoryServer, MemoryGiveUps>();

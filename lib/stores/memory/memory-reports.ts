@@ -4,7 +4,10 @@ import type { MemoryServer } from './memory-server.js';
 /** The reports for one prefix, by the IDs of their processes. Times are in ms since 1970. */
 type Reports = Map<string, { readonly text: string; readonly writtenAt: number }>;
 
-/** Not a member of the server, because another version of this package in the same process may have created it. */
+/**
+ * The reports are stored outside the `MemoryServer`, because another version of this package in the same process may
+ * have created that object without them.
+ */
 const reportsOfServers = new WeakMap<MemoryServer, Map<string, Reports>>();
 
 /** Implements `LockStore.exchangeReports()`. */

@@ -42,9 +42,10 @@ export class Greeter {
   ) {}
 
   /**
-   * Rejects while a server that may have changed cannot reply, as with `CLUSTERDOWN`. Otherwise, that server would
-   * grant locks without a grace period as soon as it works. If it cannot have changed, callers' commands report the
-   * error.
+   * Runs `GREET` on a new client. If the server replies with a transient error such as `CLUSTERDOWN`, and may have
+   * replaced a server that the process knew, this rejects. Otherwise the process would acquire locks there without a
+   * grace period as soon as the server works. If the process knew no earlier server, this resolves, and callers get the
+   * error from their own commands.
    */
   async greet(client: Redis): Promise<void> {
     if (this.listener() === undefined) return;
@@ -80,7 +81,10 @@ export class Greeter {
     if (change !== undefined) this.listener()?.onChange(change);
   }
 
-  /** Tries the keys in turn, because the slot of one may be moving. After a permanent error, there is no greeting. */
+  /**
+   * Sends `GREET` with one key after the other until it succeeds, because a key's Cluster slot may be migrating. After
+   * a permanent error, the result has no `greeting`.
+   */
   async #ask(client: Redis, [missingKey, ...others]: readonly string[]): Promise<Result> {
     const key = `${missingKey}-grace`;
     try {
@@ -93,7 +97,7 @@ export class Greeter {
     }
   }
 
-  /** A process that has never identified its server would not notice the next restart. */
+  /** Retries a failed greeting. Until the process has identified its server, it would not notice a restart. */
   #greetLater(session: Session): void {
     const greet = (): void => {
       if (session.closedSignal.aborted) return;

@@ -96,7 +96,10 @@ export class ReplicaWait {
     };
   }
 
-  /** See `LockStore`. The present `WAIT` may outlast `ttl`, so the lease is noted again for the one after it. */
+  /**
+   * See `LockStore.makeRoomFor()`. The `WAIT` in flight may last longer than `ttl`, and the recorded `ttl` would then
+   * have expired. So it is recorded again afterwards, to limit the next `WAIT`.
+   */
   makeRoomFor(ttl: number): Promise<void> {
     const note = (): void => this.#ttls.add(ttl);
     note();

@@ -8,9 +8,9 @@ import { encodeReclaim, RECLAIM } from '../scripts/reclaim.script.js';
 import { encodeRevoke, REVOKE } from '../scripts/revoke.script.js';
 
 /**
- * If the new server may have granted locks for this long without a process seeing it, that process reclaims nothing.
- * The server may have forgotten the fencing token of a later holder. The margin is for the grace period, and a slow
- * command.
+ * A process reclaims nothing if the new server may have been granting locks for this long before the process reached
+ * it. By then, the server may have forgotten the fencing token that would reveal a later holder. The margin of 10 s
+ * covers the grace period and a slow command.
  */
 const MAX_UNSEEN_MS = FENCE_RETENTION_MS - 10_000;
 
@@ -35,9 +35,10 @@ export interface ChangeContext extends Pick<ServerChange, 'concerns'> {
  * Remembers which server one connection has used, and notices when a new session may lead to a restarted or another
  * server. It opens no connection itself.
  *
- * A process that has *lost* its server keeps a grace period, unless the next server proves that it is the same one. A
- * server with a run ID can prove that, so there each new session counts as a loss. Otherwise, and before the first
- * session, only a server that the process has seen down does.
+ * After *losing* its server, a process observes a grace period, unless the next server proves to be the same one. What
+ * counts as a loss depends on the server:
+ * - If it has a run ID, each new session does, because the run ID can prove that nothing has changed.
+ * - If it has none, or before the first session, the process must have seen the server down.
  */
 export class ServerHistory {
   #last: KnownServer | undefined;
@@ -56,8 +57,8 @@ export class ServerHistory {
   }
 
   /**
-   * For how many more ms this process has to keep the grace period of its server. A server that has proved to be the
-   * same one adds nothing, even if a newcomer has begun a period there.
+   * The remaining ms of the grace period that this process has to observe. Reconnecting to a server that proves to be
+   * the same one adds no time, even if a newly started process has begun a grace period there.
    */
   get graceLeftMs(): number {
     return Math.max(0, (this.#last?.graceEndsAt ?? -Infinity) - steadyNow(this.clock));
@@ -121,12 +122,14 @@ export class ServerHistory {
       return undefined;
     }
 
-    // Without a run ID, a running grace period shows that another process has seen what this one has missed.
+    // Without a run ID, the server may have changed in two cases: this process has seen it down, or a grace period is
+    // running, which shows that another process has.
     const { runId, grace = NO_GRACE } = greeting;
     const hasDoubt = runId === UNIDENTIFIED && (wasLost || grace.leftMs > 0);
     const isSame = former?.runId === runId && !hasDoubt;
     const graceEndsAt = grace.leftMs > 0 ? steadyNow(this.clock) + grace.leftMs : -Infinity;
-    // A server keeps its run ID while another one is the master for a time, and may lack the locks of that time.
+    // The same run ID is not enough to skip the grace period. After a failover and back, the server still has its run
+    // ID, but may lack the locks that the other master granted in between.
     const isUnaffected = isSame && !grace.hasMissedServer;
     this.#last = { runId, graceEndsAt: isUnaffected ? former.graceEndsAt : graceEndsAt, heardAt };
 
@@ -154,11 +157,13 @@ export class ServerHistory {
 }
 
 /**
- * A time at which the server was in use, or `undefined` if it has granted this process nothing. A holder that last
- * heard from another server before that time has missed this one.
+ * Returns a time at which this server was in use, or `undefined` if it has granted this process nothing. `GREET` passes
+ * that time on to other processes. A holder that last heard from a different server before that time has missed this
+ * one, and must not reclaim its locks.
  *
- * Without run IDs, such a holder might merely have been idle on this very server. But then it has attended the
- * server's grace period, so the beginning of that period is the latest time that proves something.
+ * Without run IDs, servers cannot be told apart, so that holder might just have been idle on this same server. But it
+ * would then have connected during this server's grace period. So the start of that period is returned: only silence
+ * since before then proves that a holder has missed the server.
  */
 function usedAt({ runId, graceEndsAt, heardAt }: KnownServer): number | undefined {
   if (heardAt() < graceEndsAt) return undefined;
@@ -169,7 +174,10 @@ function usedAt({ runId, graceEndsAt, heardAt }: KnownServer): number | undefine
 
 const NO_GRACE: GraceNote = { leftMs: 0, endsAt: 0, hasMissedServer: false, startedAt: 0, masterSince: 0 };
 
-/** Whether a process can be sure that the new server would know of each caller that has had its locks since. */
+/**
+ * Whether a process may reclaim its leases. That is only safe if the new server would know of any caller that has
+ * acquired those locks in the meantime.
+ */
 export function mayReclaim(grace: Omit<GraceNote, 'masterSince'>, silentMs: number): boolean {
   const uptimeMs = grace.endsAt - grace.leftMs - grace.startedAt;
   return grace.leftMs > 0 && !grace.hasMissedServer && Math.min(silentMs, uptimeMs) < MAX_UNSEEN_MS;

@@ -3,8 +3,9 @@ import { lua, luaConstants } from './lua-template.js';
 import { READ_SERVER_INFO } from './server-info.lua.js';
 
 /**
- * A holder's process reconnects within seconds. So if nobody has found the restart in this time, a quarantine would
- * protect no holder, and could only make the quorum unavailable.
+ * The marker is only deleted if the server started within this time. A holder's process reconnects within seconds. So
+ * if no process has noticed the restart by then, a quarantine would protect no holder, and could only make the quorum
+ * unavailable.
  */
 const RECENT_START_MS = 60_000;
 
@@ -12,8 +13,8 @@ const RECENT_START_MS = 60_000;
  * Deletes a quorum server's marker if the server has loaded it from a snapshot. A snapshot lacks the latest locks, so
  * such a server has to be quarantined like one that restarts empty. A server with an append-only file is trusted.
  *
- * A new marker opens after the server's start, so the script deletes at most one marker for each restart. It has no
- * reply. Needs Redis 6.2. O(1).
+ * A new marker's opening time is later than the server's start, so the script leaves it alone, and deletes at most one
+ * marker per restart. It has no reply. Needs Redis 6.2. O(1).
  */
 export const DROP_RESTORED_MARKER = defineScript('drop-restored-marker', {
   skipsMasterCheck: false,

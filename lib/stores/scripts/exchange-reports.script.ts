@@ -14,7 +14,8 @@ import { refuseSetOnReplica } from './replica.lua.js';
 export const EXCHANGE_REPORTS: LockScript<Map<string, string>> = {
   ...defineScript('exchange-reports', {
     skipsMasterCheck: true,
-    // A report is not worth a new session, which makes the engine renew all leases.
+    // Do not reconnect if this script fails. A new session makes the engine renew all leases, which a report is not
+    // worth.
     expectsErrors: true,
     lua: lua`
       -- Replaces what one process reports about its stalled transactions. Returns the reports of the others.

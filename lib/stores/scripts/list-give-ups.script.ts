@@ -18,7 +18,7 @@ import { refuseSetOnReplica } from './replica.lua.js';
  */
 export const LIST_GIVE_UPS = defineScript('list-give-ups', {
   skipsMasterCheck: true,
-  // A list is not worth a new session, which makes the engine renew all leases.
+  // Do not reconnect if this script fails. A new session makes the engine renew all leases, which a list is not worth.
   expectsErrors: true,
   lua: lua`
     -- Puts keys on a list of locks on which callers gave up. Without keys, returns the list.

@@ -29,7 +29,8 @@ export const NOTE_GIVE_UPS: LockScript<StoredLock | null> = {
     },
     skipsMasterCheck: true,
     isIdempotent: false,
-    // A note is not worth a new session, which makes the engine renew all leases.
+    // Do not reconnect if this script fails. A new session makes the engine renew all leases, which a note is not
+    // worth.
     expectsErrors: true,
     body: lua`
       ${READ_STORED}
@@ -50,7 +51,8 @@ export const NOTE_GIVE_UPS: LockScript<StoredLock | null> = {
       if notedId == holdId then
         callers, since = tonumber(callers), tonumber(since)
       elseif added then
-        -- A token is the time of its holder's arrival, in microseconds. Another program's hold counts from this note.
+        -- A fencing token is the time at which its holder got the lock, in microseconds, so it dates the hold. Another
+        -- program's lock has no token, so its hold counts from the first give-up in this note.
         local token = (isShared or string.find(stored, '${OWNER_PATTERN}')) and tonumber(lastToken or '')
         callers, late = 0, '0'
         since = token and math.min(now, math.floor(token / 1000)) or now - tonumber(agoMs)

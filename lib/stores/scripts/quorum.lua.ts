@@ -5,8 +5,9 @@ import { CLOCK_MS, READ_CLOCK, READ_CLOCK_UNLESS_FULL } from './fencing.lua.js';
 import { lua, luaConstants } from './lua-template.js';
 
 /**
- * The reply of a quorum server that has no node ID. It is less than any ordinary reply. A server that is quarantined
- * for another n ms replies `NO_NODE_ID - n`.
+ * The reply code with which a script refuses a lock on a quorum server that has no node ID yet, because the server is
+ * new or has lost its data. The code is far below any ordinary reply, so the numbers below it can encode a quarantine:
+ * a server that must not grant locks for another 500 ms replies `NO_NODE_ID - 500`.
  */
 export const NO_NODE_ID = -4_000_000_000_000_000;
 

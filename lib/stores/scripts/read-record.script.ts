@@ -40,7 +40,8 @@ export const READ_RECORD: LockScript<RecordReply> = {
       now = ${CLOCK_MS}
       local isListed = record and 1 or 0
 
-      -- Each promotion of a replica sets this offset. Otherwise, the server has started within a second of startedAt.
+      -- second_repl_offset changes with each promotion of a replica. If it is -1, the server was never promoted, so it
+      -- has lost no write since its start, which was within a second of startedAt.
       local promotion = isIdentified and infoField(redis.pcall('INFO', 'replication'), 'second_repl_offset')
       if promotion == '-1' then return { now, stored, isListed, math.min(now, startedAt + 1000) } end
 
