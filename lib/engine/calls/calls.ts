@@ -39,8 +39,8 @@ const NO_LOCKS: readonly LockHandle[] = [];
 const NO_KEYS: readonly string[] = [];
 
 /**
- * Decides what a call needs, given its async context: the locks, the transactions and the request around it. It reaches
- * the lock algorithm through `acquireKeys` alone.
+ * Prepares each call for the lock algorithm, based on its async context: the outer locks, the open transactions and the
+ * current request. It reaches the lock algorithm only through `acquireKeys`.
  *
  * Most calls need their keys and nothing else. `LockAssembler` serves the others.
  */

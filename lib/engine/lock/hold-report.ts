@@ -13,8 +13,8 @@ interface ReportedKey {
 }
 
 /**
- * Reports what one call has acquired to the log and the monitor. However many keys and spellings that is, it is held
- * once, lost at most once, and released when its last key is.
+ * Reports one call's lock to the log and the monitor as a single lock, however many keys and spellings it has. It is
+ * reported as held once, as lost at most once, and as released when its last key is released.
  */
 export class HoldReport<Part extends ReportedKey> implements MonitoredLock {
   readonly keys: readonly string[];

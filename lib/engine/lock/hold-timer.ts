@@ -86,7 +86,7 @@ export class HoldTimer {
     return this.#maxHoldEndsAt !== Infinity && now - this.#clock.jumpedMs >= this.#maxHoldEndsAt;
   }
 
-  /** Ends `maxHold`. */
+  /** Cancels the `maxHold` limit. */
   stop(): void {
     this.#maxHoldEndsAt = Infinity;
     this.#clock.clearTimer(this.#maxHoldTimer);

@@ -1,6 +1,9 @@
 import type { StoredLock } from './store-messages.interface.js';
 
-/** A lock's note expires this long after it was last written, and so does an entry of a list. */
+/**
+ * A *note* counts the callers that gave up waiting for a lock. It expires this long after it was last written, and so
+ * does an entry in a list of such locks.
+ */
 export const GIVE_UPS_KEPT_MS = 600_000;
 
 /**

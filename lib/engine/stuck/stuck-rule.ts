@@ -15,8 +15,9 @@ export const SHOW_AFTER_MS = 10_000;
 export const WARN_AFTER_MS = 30_000;
 
 /**
- * Whether the lock will count as stuck if its hold lasts. One listener that has waited for `WARN_AFTER_MS` is enough,
- * because it never gives up. A key that only `minHold` keeps has no holder.
+ * Whether the lock will count as stuck if the current hold goes on for long enough. That takes many callers that gave
+ * up, or one listener that has waited for `WARN_AFTER_MS`, because listeners never give up. A key that is released but
+ * still blocked by `minHold` has no holder, so it is never a suspect.
  */
 export function isSuspect(lock: StoredLock): boolean {
   return lock.isReleased !== true && (hasManyCallers(lock) || lock.giveUps?.hasLateListener === true);

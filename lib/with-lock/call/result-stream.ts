@@ -18,7 +18,7 @@ export type ResultStream = NodeStream | ReadableStream | WritableStream;
 /** Returns the stream for which the method keeps its lock, if `result` is one. */
 export function streamOf({ policy }: LockedMethod, result: unknown): ResultStream | undefined {
   if (typeof result !== 'object' || result === null || policy.until === 'return') return undefined;
-  // Performance: most results are plain data, which is spared the four `instanceof` checks.
+  // Performance: most results are arrays or plain objects, so skip the four `instanceof` checks for them.
   if (Array.isArray(result) || Object.getPrototypeOf(result) === Object.prototype) return undefined;
 
   const value: unknown = result instanceof StreamableFile ? result.getStream() : result;

@@ -9,15 +9,18 @@ import { shortenLongKey } from '../../options/shorten-long-key.js';
 import { fits, isShortened, keyFrom, splitsSegments, type Literals } from './canonical-key.js';
 
 /**
- * With several placeholders, a string has a reading for each way to divide it among them, and each reading is a lock.
- * Beyond this number, only those readings count in which one value has all the extra colons.
+ * If a template has several placeholders, a string can be divided among them in several ways, and each way is another
+ * key to lock. If there are more ways than this, only those are used in which one value has all the extra colons.
  */
 const MAX_DIVISIONS = 16;
 
 /** Where each value but the last ends, in the text between a template's first and last literals. */
 type Cuts = readonly number[];
 
-/** Returns the keys that the templates give for the values with colons that `key` may contain. */
+/**
+ * Returns the keys that the templates would produce if some colons in `key` were part of a value: `customer:acme%3A42`
+ * for `customer:acme:42` and the template `customer:{0}`.
+ */
 export function readingsOf(key: string, templates: readonly Literals[]): string[] {
   if (isShortened(key)) return [];
 
@@ -41,7 +44,10 @@ export function mayHaveReadings(templates: readonly Literals[]): RegExp {
   return new RegExp(`^(?!(?:${own.join('|')})$)(?:${ends.join('|')})$`, 'u');
 }
 
-/** Returns the templates in whose values the key has colons. It is empty if the key is a template's own. */
+/**
+ * Returns the templates that `key` only fits if a value contains a colon. Returns none if the key fits some template
+ * without that.
+ */
 function templatesWithColonsInValues(key: string, templates: readonly Literals[]): readonly Literals[] {
   const colons = colonsIn(key);
   const fitting: Literals[] = [];

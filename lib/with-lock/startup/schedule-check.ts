@@ -145,7 +145,7 @@ export class ScheduleCheck {
     return this.#stacks.get(method.site) ?? [];
   }
 
-  /** Performance: the answer takes a search of all providers. */
+  /** Performance: the answer is cached, because finding it searches all providers. */
   #hasScheduler(decorator: MethodSchedule['decorator']): boolean {
     return this.#isRunning.getOrInsertComputed(decorator, () => runsSchedules(this.app.modules, decorator));
   }
