@@ -1,6 +1,7 @@
 // Which waiting transactions are refused as the victims of a deadlock, and which are not.
 import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Keys } from '../../../lib/engine/calls/acquire-options.interface.js';
+import { TransactionKeeper } from '../../../lib/engine/calls/transactions/transaction-keeper.js';
 import type { AcquireOptions } from '../../../lib/engine/lock-engine.js';
 import { READERS } from '../../../lib/engine/store/permits.js';
 import { LockNotAcquiredError } from '../../../lib/index.js';
@@ -110,6 +111,19 @@ describe.each([
     await expectOneVictim(start(twice(['a', 'b'], ['c', 'd']), twice(['c', 'd'], ['a', 'b'])));
   });
 
+  it.each([6, 60])('%i circles have one victim each, and each transaction is examined a few times', async (count) => {
+    const examinations = jest.spyOn(TransactionKeeper.prototype, 'keysBoundTo');
+    const all = Array.from({ length: count }, (_each, at) =>
+      start(inOrder(`a-${at}`, `b-${at}`), inOrder(`b-${at}`, `a-${at}`)),
+    );
+    await advance(2_000);
+    const perTransaction = examinations.mock.calls.length / all.flat().length;
+    examinations.mockRestore();
+
+    for (const circle of all) expect(statesOf(circle).sort()).toEqual(['fulfilled', 'rejected']);
+    expect(perTransaction).toBeLessThan(15);
+  });
+
   it('nobody in a line is refused', async () => {
     const all = start(inOrder('a', 'b'), inOrder('b', 'c'), (lock) => lock('c').then(() => sleep(8_000)));
 
@@ -148,6 +162,22 @@ describe.each([
     await advance(7_000);
     expect(statesOf(all)).toEqual(['fulfilled', 'fulfilled']);
   });
+});
+
+it('a circle gets another second if one of its calls is refused for another circle', async () => {
+  const [one] = processes;
+  const transactions: FakeTransaction[] = [];
+  const all = [
+    transact(one, (lock, tx) => (transactions.push(tx), inOrder('a', 'b')(lock, tx))),
+    transact(one, inOrder('b', 'a')),
+    transact(one, inOrder('c', 'd', { transactions, wait: 5_000 })),
+    transact(one, inOrder('d', 'c')),
+  ];
+
+  await advance(1_500);
+  expect(statesOf(all)).toEqual(['pending', 'pending', 'rejected', 'fulfilled']);
+  await advance(1_000);
+  expect(statesOf(all.slice(0, 2)).sort()).toEqual(['fulfilled', 'rejected']);
 });
 
 describe('the exchange of reports', () => {

@@ -29,6 +29,8 @@ export interface Report {
 
 export interface Deadlock {
   readonly victimId: string;
+  /** The IDs of all stalls in the circle. */
+  readonly stallIds: readonly string[];
   /** The keys that one transaction of the circle keeps, and another one wants. */
   readonly keys: ReadonlySet<string>;
 }
@@ -67,7 +69,8 @@ export function judge(own: readonly Stall[], others: readonly Report[]): Verdict
 function deadlockOf(circle: readonly Stall[]): Deadlock {
   const [victim] = circle.toSorted((one, other) => one.timeoutAt - other.timeoutAt || (one.id < other.id ? -1 : 1));
   const kept = new Set(circle.flatMap(({ keeps }) => keeps));
-  return { victimId: (victim as Stall).id, keys: kept.intersection(new Set(circle.flatMap(({ wants }) => wants))) };
+  const wanted = new Set(circle.flatMap(({ wants }) => wants));
+  return { victimId: (victim as Stall).id, stallIds: circle.map(({ id }) => id), keys: kept.intersection(wanted) };
 }
 
 /** Tarjan's strongly connected components. Circles that share a stall count as one, and so lose one victim at a time. */

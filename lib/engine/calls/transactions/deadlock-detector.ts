@@ -2,7 +2,7 @@ import type { EngineContext } from '../../context/engine-context.interface.js';
 import type { Transaction } from '../../context/transaction.interface.js';
 import { steadyNow, type Timer } from '../../time/clock.js';
 import type { CallTransactions } from './call-transactions.js';
-import { judge, readReport, type Report, type Stall } from './circles.js';
+import { judge, readReport, type Deadlock, type Report, type Stall } from './circles.js';
 import type { TransactionKeeper } from './transaction-keeper.js';
 
 /** How long a transaction has to wait without progress before it counts as stalled. PostgreSQL's default is the same. */
@@ -36,6 +36,7 @@ interface Waiting {
 
 interface OwnStall {
   readonly stall: Stall;
+  readonly transaction: Transaction;
   readonly waits: readonly KeyWait[];
 }
 
@@ -103,10 +104,10 @@ export class DeadlockDetector {
     const stalls = [...own.values()].map(({ stall }) => stall);
     const { report, deadlocks } = judge(stalls, this.#others);
 
-    // 2. Refuse one victim. That may break other circles too, so begin again.
-    const deadlock = deadlocks.find(({ victimId }) => own.has(victimId));
-    if (deadlock !== undefined) {
-      for (const wait of (own.get(deadlock.victimId) as OwnStall).waits) this.#refuse(wait, deadlock.keys);
+    // 2. Refuse this process's victims. Circles that share a stall may need more than one victim, so begin again.
+    const ownDeadlocks = deadlocks.filter(({ victimId }) => own.has(victimId));
+    if (ownDeadlocks.length > 0) {
+      for (const deadlock of ownDeadlocks) this.#break(deadlock, own);
       this.#decide(reason);
       return;
     }
@@ -133,7 +134,7 @@ export class DeadlockDetector {
       if (waits.length === 0) continue;
 
       waiting.stallId ??= values.next();
-      stalls.set(waiting.stallId, { stall: this.#describe(waiting.stallId, transaction, waits), waits });
+      stalls.set(waiting.stallId, { stall: this.#describe(waiting.stallId, transaction, waits), transaction, waits });
     }
     return stalls;
   }
@@ -152,6 +153,15 @@ export class DeadlockDetector {
       .take(MAX_WANTED_KEYS);
     const timeoutAt = waits.reduce((first, wait) => Math.min(first, wait.timeoutAt), Infinity);
     return { id, timeoutAt, keeps: [...keysOf(transaction)], wants: [...new Set(wants)] };
+  }
+
+  #break({ victimId, stallIds, keys }: Deadlock, own: ReadonlyMap<string, OwnStall>): void {
+    // One call can hold up several transactions, so an earlier refusal may have broken this circle too.
+    const hasEnded = ({ stall, transaction }: OwnStall): boolean =>
+      this.#waiting.get(transaction)?.stallId !== stall.id;
+    if (stallIds.flatMap((id) => own.get(id) ?? []).some(hasEnded)) return;
+
+    for (const wait of (own.get(victimId) as OwnStall).waits) this.#refuse(wait, keys);
   }
 
   #refuse(wait: KeyWait, circle: ReadonlySet<string>): void {
