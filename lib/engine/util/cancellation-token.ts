@@ -22,7 +22,7 @@ export interface AbortSignalLike {
  */
 export class CancellationToken implements AbortSignalLike {
   #state: { readonly reason: unknown } | undefined;
-  #listeners: readonly AbortListener[] | undefined;
+  #listeners: Set<AbortListener> | undefined;
 
   constructor(readonly hangUp?: CancellationToken) {}
 
@@ -35,12 +35,11 @@ export class CancellationToken implements AbortSignalLike {
   }
 
   addEventListener(_type: 'abort', listener: AbortListener): void {
-    this.#listeners = this.#listeners === undefined ? [listener] : [...this.#listeners, listener];
+    (this.#listeners ??= new Set()).add(listener);
   }
 
   removeEventListener(_type: 'abort', listener: AbortListener): void {
-    const others = this.#listeners?.filter((other) => other !== listener);
-    this.#listeners = others?.length === 0 ? undefined : others;
+    this.#listeners?.delete(listener);
   }
 
   /** Aborts with `reason` and calls the listeners. Only the first call has an effect. */
@@ -48,7 +47,8 @@ export class CancellationToken implements AbortSignalLike {
     if (this.#state !== undefined) return;
 
     this.#state = { reason };
-    for (const listener of this.#listeners ?? []) callListener(listener);
+    // A listener may add or remove others, so go through a copy.
+    for (const listener of Array.from(this.#listeners ?? [])) callListener(listener);
   }
 }
 
