@@ -1,6 +1,7 @@
 // An app with the libraries of docs/other-libraries.md. Its programs run the code of that page, and the mistakes that
-// the page warns of. It has Nest 11, because nestjs-trpc and ts-rest do not accept Nest 12. Peer ranges also hold back
-// zod, rxjs and nestjs-cls. The app has oRPC 1, because nest-new.mjs has oRPC 2.
+// the page warns of. It has Nest 11, because nestjs-trpc and ts-rest do not accept Nest 12. Their peer ranges also hold
+// back zod and rxjs. The app has oRPC 1, because nest-new.mjs has oRPC 2. The TypeORM adapter of nestjs-cls only accepts
+// nestjs-cls 6, so package.json overrides its peer ranges, and `OLDER_VERSIONS` has the versions that it asks for.
 import { copyFile, cp, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import '../../tools/typescript/register.js';
@@ -25,13 +26,16 @@ const PRISMA_OFFLINE = {
 const inTransactionsOf = (...databases) => databases.map((name) => ['callers-in-transactions.js', name]);
 
 /** These programs run again with `OLDER_VERSIONS`. */
-const ORM_PROGRAMS = [
+const REPEATED_PROGRAMS = [
   ['transactions.js', 'typeorm-transactional'],
   ['transactions.js', '@nestjs-cls/transactional'],
   ...inTransactionsOf('typeorm', 'typeorm-runner', 'typeorm-unit-of-work', 'typeorm-mariadb', 'typeorm-runner-mariadb'),
   ...inTransactionsOf('typeorm-transactional', 'nestjs-cls-typeorm'),
   ...inTransactionsOf('mongoose', 'mongoose-session', 'mikro-orm', 'mikro-orm-fork'),
+  ...inTransactionsOf('nestjs-cls-prisma', 'nestjs-cls-other'),
   ['mikro-orm.js'],
+  ['cache.js'],
+  ['cache-clear.js'],
 ];
 /** TypeORM 0.3 does not accept the MongoDB driver of Mongoose 9. */
 const OLDER_VERSIONS = [
@@ -40,18 +44,17 @@ const OLDER_VERSIONS = [
   '@mikro-orm/core@6.6.17',
   '@mikro-orm/nestjs@6.1.2',
   '@mikro-orm/postgresql@6.6.17',
+  'nestjs-cls@6.3.1',
+  '@nestjs-cls/transactional@3.3.0',
+  '@nestjs-cls/transactional-adapter-typeorm@1.4.1',
+  'cache-manager@7.2.12',
+  'keyv@5.6.0',
+  '@keyv/redis@5.1.6',
 ];
 
 const PROGRAMS = [
-  ...ORM_PROGRAMS,
-  ...inTransactionsOf(
-    'prisma',
-    'prisma-extended',
-    'prisma-mariadb',
-    'prisma-8',
-    'nestjs-cls-prisma',
-    'nestjs-cls-other',
-  ),
+  ...REPEATED_PROGRAMS,
+  ...inTransactionsOf('prisma', 'prisma-extended', 'prisma-mariadb', 'prisma-8'),
   ...inTransactionsOf(
     'drizzle',
     'drizzle-postgres-js',
@@ -62,7 +65,6 @@ const PROGRAMS = [
   ),
   ...inTransactionsOf('knex', 'knex-by-hand', 'sequelize', 'sequelize-by-hand', 'pg'),
   ['commander.js'],
-  ['cache.js'],
   ['--import=./sentry-instrument.js', 'sentry.js'],
   ['procedures.js'],
   ['web-and-worker.js'],
@@ -86,16 +88,19 @@ export async function checkLibraries(report, { dir, tarball, env }) {
     for (const program of PROGRAMS) await run(program);
 
     if (!(await check(`installs ${OLDER_VERSIONS.join(', ')}`, () => installOlderVersions(dir)))) return;
-    for (const program of ORM_PROGRAMS) await run(program, 'older version');
+    for (const program of REPEATED_PROGRAMS) await run(program, 'older version');
   } finally {
     await stopServers();
   }
 }
 
 async function installOlderVersions(dir) {
-  // The packages of MikroORM require each other's exact version, so npm cannot replace them one by one.
+  // These packages require each other's version, so npm cannot replace them one by one.
   const mikroOrm = ['core', 'decorators', 'nestjs', 'postgresql'].map((name) => `@mikro-orm/${name}`);
-  await mustRun('npm', ['uninstall', '--ignore-scripts', ...mikroOrm], { cwd: dir });
+  const cls = ['nestjs-cls', '@nestjs-cls/transactional', '@nestjs-cls/transactional-adapter-typeorm'];
+  const keyv = ['keyv', '@keyv/redis'];
+  await mustRun('npm', ['pkg', 'delete', 'overrides'], { cwd: dir });
+  await mustRun('npm', ['uninstall', '--ignore-scripts', ...mikroOrm, ...cls, ...keyv], { cwd: dir });
   return npmInstall(dir, '--strict-peer-deps', '--ignore-scripts', ...OLDER_VERSIONS);
 }
 

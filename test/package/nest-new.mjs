@@ -26,16 +26,16 @@ const PACKAGES_OF_ROUTES = [
   '@orpc/server@2.0.4',
 ];
 const PACKAGES_OF_REMEDIES = [
-  '@keyv/redis@5.1.6',
+  '@keyv/redis@6.3.0',
   '@nestjs/cache-manager',
   '@nestjs/platform-node',
   '@types/express-session@1.19.0',
-  'cache-manager@7.2.12',
+  'cache-manager@8.0.1',
   'class-transformer@0.5.1',
   'class-validator@0.15.1',
   'connect-redis@11.0.0',
   'express-session@1.19.0',
-  'keyv@5.6.0',
+  'keyv@6.3.0',
   'redis@6.4.0',
 ];
 const PACKAGES_OF_SPECS = ['@suites/unit@3.1.1', '@suites/di.nestjs@3.1.0', '@suites/doubles.vitest@3.1.0'];
