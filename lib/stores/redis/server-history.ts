@@ -37,6 +37,7 @@ export interface ChangeContext extends Pick<ServerChange, 'concerns'> {
  *
  * After *losing* its server, a process observes a grace period, unless the next server proves to be the same one. What
  * counts as a loss depends on the server:
+ *
  * - If it has a run ID, each new session does, because the run ID can prove that nothing has changed.
  * - If it has none, or before the first session, the process must have seen the server down.
  */

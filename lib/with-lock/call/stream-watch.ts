@@ -162,6 +162,7 @@ function notReadError(target: string): RedisLockOptionsError {
 
 /**
  * True if the stream is over, although no event may say so. There are two cases:
+ *
  * - It was destroyed. With `emitClose: false` that emits nothing, and older streams have no `closed` property.
  * - It is a `Transform` that will never close: its output has ended before its input, or it has produced no output and
  *   so has no reader.
