@@ -1,5 +1,6 @@
 /*
- * Finds the transactions that wait for each other, from the reports of all processes. It takes three steps:
+ * Finds deadlocks from the reports of all processes. A *circle* is a cycle of stalled transactions, each waiting for a
+ * key that the next one keeps. Finding one takes three steps:
  *
  * 1. A process reports the keys that its stalled transactions want.
  * 2. A process reports each stall that keeps a wanted key. No other stall can be part of a circle.

@@ -8,10 +8,13 @@ import type { TransactionKeeper } from './transaction-keeper.js';
 /** How long a transaction has to wait without progress before it counts as stalled. PostgreSQL's default is the same. */
 const STALL_MS = 1_000;
 
-/** A circle across processes needs about two such intervals until it is confirmed. */
+/** How often reports are exchanged. Confirming a deadlock across processes takes about two such intervals. */
 const POLL_MS = 100;
 
-/** Limits the size of a report. A circle through a transaction's further keys is only found when it has the first ones. */
+/**
+ * The most wanted keys that a report lists for one transaction. A deadlock over a key beyond this limit is only found
+ * once the transaction has got the earlier keys.
+ */
 const MAX_WANTED_KEYS = 1_000;
 
 /** A call that waits for keys, and so holds up its transactions. */
@@ -21,7 +24,10 @@ export interface KeyWait {
   readonly missingKeys: () => readonly string[];
   /** When its `wait` runs out, in ms since 1970. It has to be finite. */
   readonly timeoutAt: number;
-  /** Has to end the wait. `key` is one of the `circle`'s keys, and one of its own. */
+  /**
+   * Called if this call is a deadlock's victim, and must end its wait. `key` is a key in `circle` that the call waits
+   * for.
+   */
   onDeadlock(key: string, circle: ReadonlySet<string>): void;
 }
 
@@ -112,7 +118,8 @@ export class DeadlockDetector {
       return;
     }
 
-    // 3. Send news at once. An unchanged report is sent to get those of the others.
+    // 3. Send a changed report at once. On each poll, also send an unchanged one, because the reply contains the other
+    //    processes' reports.
     const text = own.size === 0 ? '' : JSON.stringify(report);
     const isDue = text !== this.#sent || (reason === 'poll' && text !== '');
     if (isDue && !this.#isExchanging) void this.#exchange(text);
@@ -144,7 +151,7 @@ export class DeadlockDetector {
     const keysOf = (each: Transaction): ReadonlySet<string> =>
       keysByTransaction.getOrInsertComputed(each, () => this.keeper.keysBoundTo(each));
 
-    // A call can borrow a key from its own transactions before they end.
+    // Leave out the keys that the call's own transactions keep. The call can borrow those without waiting for a commit.
     const wants = waits
       .values()
       .flatMap(({ missingKeys, transactions }) =>
