@@ -8,7 +8,7 @@ async function holdThrough(delays: readonly number[], isResent = false) {
   const [send, onFailure] = [jest.fn(), jest.fn()];
   const grace = new Grace<GraceCommand>(clock, send);
   grace.extend(2_000);
-  grace.tryAdmit({ inGrace: 'waits', isResent, onFailure });
+  grace.tryAdmit({ script: { inGrace: 'waits' }, isResent, onFailure });
 
   for (const ms of delays) {
     await clock.advance(ms);
