@@ -1,3 +1,4 @@
+import type { ReclaimReport } from '../../lib/engine/context/lock-log.interface.js';
 import { NO_MONITOR } from '../../lib/engine/context/lock-monitor.interface.js';
 import { LockEngine, type AcquireOptions, type EngineInit } from '../../lib/engine/lock-engine.js';
 import type { LockLostError } from '../../lib/errors/lock-lost.error.js';
@@ -16,6 +17,7 @@ export interface TestEngine {
   /** The errors that the engine has logged for lost locks. */
   readonly losses: LockLostError[];
   readonly unconfirmed: unknown[];
+  readonly reclaimReports: ReclaimReport[];
   acquire(key: string | readonly [string, ...string[]], options?: Partial<AcquireOptions>): Promise<LockHandle>;
 }
 
@@ -38,6 +40,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
   store.givesUp = true;
   const losses: LockLostError[] = [];
   const unconfirmed: unknown[] = [];
+  const reclaimReports: ReclaimReport[] = [];
   const log = {
     lost: (error: LockLostError) => void losses.push(error),
     releaseUnconfirmed: (_key: string, cause: unknown) => void unconfirmed.push(cause),
@@ -46,7 +49,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     mayBeStuck: () => undefined,
     listenerIsBehind: () => undefined,
     wakeUpsRefused: () => undefined,
-    serverChanged: () => undefined,
+    serverChanged: (report: ReclaimReport) => void reclaimReports.push(report),
     wakeUpsFail: () => undefined,
   };
   const app = { otherSpellingsOf, transactionFinder, monitor };
@@ -55,7 +58,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_OPTIONS, ...options });
   const occupy: TestEngine['occupy'] = (key = 'a', ttl = 600_000) =>
     store.inner.acquire({ key, value: 'foreign', ttl, tokens: 1 });
-  return { clock, store, engine, losses, unconfirmed, acquire, occupy };
+  return { clock, store, engine, losses, unconfirmed, reclaimReports, acquire, occupy };
 }
 
 /** Creates two engines that share their keys and receive each other's messages. */

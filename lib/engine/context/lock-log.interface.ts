@@ -6,6 +6,8 @@ import type { ServerChange } from '../store/server-change.interface.js';
 export interface ReclaimReport extends Pick<ServerChange, 'isCertain'> {
   readonly kept: number;
   readonly lost: number;
+  /** How many leases the server has neither confirmed nor denied in time. Their next renewal decides. */
+  readonly unknown: number;
   /** For how long this process has held back new locks, in ms. */
   readonly graceMs: number;
 }

@@ -152,10 +152,14 @@ export class Recovery implements LeaseRecovery {
     this.#inGrace.add(change);
     await this.#sleeper.sleep(graceMs);
     this.#inGrace.delete(change);
-    await Promise.all([this.#confirm(change, [...round.restored]), ...held.map((lease) => lease.verify())]);
+    const confirming = this.#confirm(change, [...round.restored]);
+    const checks = await Promise.all(held.map((lease) => lease.verify()));
+    await confirming;
+    if (this.#sleeper.isStopped) return;
 
     const lost = held.filter(({ wasLost }) => wasLost).length;
-    if (!this.#sleeper.isStopped) log.serverChanged({ kept: held.length - lost, lost, graceMs, isCertain });
+    const unknown = held.filter(({ wasLost }, index) => !wasLost && checks[index] === 'no reply').length;
+    log.serverChanged({ kept: held.length - lost - unknown, lost, unknown, graceMs, isCertain });
   }
 
   async tryReclaimReleased(lease: HeldLease): Promise<boolean> {

@@ -1,5 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { broken } from '../../../support/tapped-store.js';
+import type { ServerChange } from '../../../../lib/engine/store/server-change.interface.js';
+import { FakeClock } from '../../../support/fake-clock.js';
+import { broken, TappedStore } from '../../../support/tapped-store.js';
 import { testEngine, type TestEngine } from '../../../support/test-engine.js';
 import { watch } from '../../../support/watch.js';
 
@@ -130,5 +132,30 @@ describe('after the store has reconnected', () => {
     world.store.reconnects();
     await settle();
     expect(world.store.of('release').length).toBe(before);
+  });
+});
+
+describe('after a restart', () => {
+  it('a lock for which the new server has not replied is not reported as kept', async () => {
+    const clock = new FakeClock();
+    let onChange: (change: ServerChange) => void = () => undefined;
+    const onServerChange = (listener: typeof onChange) => void (onChange = listener);
+    const world = testEngine({ clock, store: Object.assign(new TappedStore(clock), { onServerChange }) });
+    await world.acquire('a');
+
+    const fail = () => Promise.reject(broken());
+    world.store.intercept('renew', fail);
+    onChange({
+      isCertain: true,
+      graceMs: 2_000,
+      mayReclaim: true,
+      concerns: () => true,
+      reclaim: fail,
+      revoke: fail,
+      confirmReclaims: async () => true,
+    });
+    await clock.advance(2_000);
+
+    expect(world.reclaimReports).toMatchObject([{ kept: 0, lost: 0, unknown: 1 }]);
   });
 });
