@@ -18,8 +18,6 @@ const settings = {
   defaults: { backendWait: 60_000 },
 };
 
-const COPIES = /npm ls nestjs-redis-lock shows one copy/u;
-
 /** Calls a method locked by the `decorating` copy of the package, in an app whose modules come from `serving`. */
 async function order(serving, isMadeByNest) {
   class Orders {
@@ -43,6 +41,7 @@ async function order(serving, isMadeByNest) {
     .finally(() => app.close());
 }
 
-await assert.rejects(order([other], true), COPIES);
-await assert.rejects(order([other], false), COPIES);
+// The method must never run without its lock.
+await assert.rejects(order([other], true), /Nest can't resolve dependencies of the Orders/u);
+await assert.rejects(order([other], false), /npm ls nestjs-redis-lock shows one copy/u);
 assert.strictEqual(await order([other, decorating], true), 'ordered');
