@@ -32,11 +32,14 @@ const REPEATED_PROGRAMS = [
   ...inTransactionsOf('typeorm', 'typeorm-runner', 'typeorm-unit-of-work', 'typeorm-mariadb', 'typeorm-runner-mariadb'),
   ...inTransactionsOf('typeorm-transactional', 'nestjs-cls-typeorm'),
   ...inTransactionsOf('mongoose', 'mongoose-session', 'mikro-orm', 'mikro-orm-fork'),
-  ...inTransactionsOf('nestjs-cls-prisma', 'nestjs-cls-other'),
+  ...inTransactionsOf('nestjs-cls-prisma', 'nestjs-cls-other', 'prisma-8'),
   ['mikro-orm.js'],
   ['cache.js'],
   ['cache-clear.js'],
 ];
+const PRISMA_8 = ['family-sql', 'framework', 'postgres', 'target-postgres', 'toolchain'].map(
+  (name) => `@prisma/orm-${name}`,
+);
 /** TypeORM 0.3 does not accept the MongoDB driver of Mongoose 9. */
 const OLDER_VERSIONS = [
   'typeorm@0.3.31',
@@ -50,11 +53,12 @@ const OLDER_VERSIONS = [
   'cache-manager@7.2.12',
   'keyv@5.6.0',
   '@keyv/redis@5.1.6',
+  ...PRISMA_8.map((name) => `${name}@8.0.1`),
 ];
 
 const PROGRAMS = [
   ...REPEATED_PROGRAMS,
-  ...inTransactionsOf('prisma', 'prisma-extended', 'prisma-mariadb', 'prisma-8'),
+  ...inTransactionsOf('prisma', 'prisma-extended', 'prisma-mariadb'),
   ...inTransactionsOf(
     'drizzle',
     'drizzle-postgres-js',
@@ -100,7 +104,7 @@ async function installOlderVersions(dir) {
   const cls = ['nestjs-cls', '@nestjs-cls/transactional', '@nestjs-cls/transactional-adapter-typeorm'];
   const keyv = ['keyv', '@keyv/redis'];
   await mustRun('npm', ['pkg', 'delete', 'overrides'], { cwd: dir });
-  await mustRun('npm', ['uninstall', '--ignore-scripts', ...mikroOrm, ...cls, ...keyv], { cwd: dir });
+  await mustRun('npm', ['uninstall', '--ignore-scripts', ...mikroOrm, ...cls, ...keyv, ...PRISMA_8], { cwd: dir });
   return npmInstall(dir, '--strict-peer-deps', '--ignore-scripts', ...OLDER_VERSIONS);
 }
 

@@ -2,7 +2,8 @@
  * Prisma 8. Its client and its `tx` are plain objects without a class, so each client is hooked separately. A
  * transaction ends when its `transaction()` call settles. That also covers a timeout, which rejects the call at once.
  *
- * Undocumented: that a `tx` inherits the methods which send its queries, and the `startActivity()` that its ORM calls.
+ * Undocumented: the methods that send a `tx`'s queries, and the `startActivity()` that its ORM calls. A `tx` inherits
+ * them in 8.0, and has its own copies since 8.1.
  */
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
@@ -30,8 +31,11 @@ const withCallback = runsCallback({
     const sendsQuery = sends(() => undefined)(tx);
 
     // Besides `query()` and `execute()`, prepared statements and the ORM send queries through symbol-keyed members.
-    const queryable = Reflect.getPrototypeOf(tx) as Record<symbol, object>;
-    const symbols = Object.getOwnPropertySymbols(queryable);
+    const queryable = (Object.hasOwn(tx, 'execute') ? tx : Reflect.getPrototypeOf(tx)) as Record<symbol, object>;
+    // A read-only member is the state behind a getter, and sends nothing.
+    const symbols = Object.getOwnPropertySymbols(queryable).filter(
+      (name) => Object.getOwnPropertyDescriptor(queryable, name)?.writable === true,
+    );
     for (const name of ['query', 'execute', ...symbols]) hookObject(queryable, name, sendsQuery);
     for (const name of symbols) hookObject(queryable[name] as object, 'startActivity', sendsQuery);
 
