@@ -3,8 +3,16 @@ import { isAbsolute, posix, relative, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { dts } from 'rollup-plugin-dts';
 
-const ENTRIES = ['index', 'dashboard/index', 'opentelemetry/index', 'terminus/index', 'testing/index'];
-const entries = (extension) => Object.fromEntries(ENTRIES.map((entry) => [entry, `dist/lib/${entry}${extension}`]));
+/** The name of each entry in the package, and its path in lib. */
+const ENTRIES = Object.entries({
+  index: 'index',
+  'dashboard/index': 'ops/dashboard/index',
+  'opentelemetry/index': 'ops/opentelemetry/index',
+  'terminus/index': 'ops/terminus/index',
+  'testing/index': 'testing/index',
+});
+const entries = (extension) =>
+  Object.fromEntries(ENTRIES.map(([name, path]) => [name, `dist/lib/${path}${extension}`]));
 
 /**
  * The files of the package are named after the layers of lib, so a stack trace says where a frame belongs. The entries
@@ -13,15 +21,20 @@ const entries = (extension) => Object.fromEntries(ENTRIES.map((entry) => [entry,
  * Performance: each file adds about a millisecond to the import, so small layers join a neighbour.
  */
 const LAYER_FILES = Object.entries({
-  engine: ['engine/', 'errors/', 'redis-lock.constants.js'],
+  engine: ['locks/engine/', 'util/', 'api/errors/', 'api/constants.js'],
   // The testing module needs this store without the others, which load ioredis.
-  'memory-store': ['stores/memory/', 'stores/scripts/lock-format.js'],
-  stores: ['stores/'],
-  options: ['options/'],
+  'memory-store': ['locks/stores/memory/', 'locks/stores/scripts/lock-format.js'],
+  stores: ['locks/stores/'],
+  options: ['locks/options/'],
   jobs: ['jobs/'],
   // These two load Nest, which the command must not do.
-  nest: ['nest/', 'service/', 'events/'],
-  'with-lock': ['with-lock/', 'on-one-replica/', 'module/redis-lock.module-base.js', 'module/redis-lock.providers.js'],
+  nest: ['nest/framework/', 'nest/transactions/', 'nest/service/', 'nest/events/'],
+  'with-lock': [
+    'nest/with-lock/',
+    'nest/on-one-replica/',
+    'nest/module/redis-lock.module-base.js',
+    'nest/module/redis-lock.providers.js',
+  ],
 });
 
 function layerFileOf(id) {
@@ -54,7 +67,7 @@ const shareDeclarations = {
   generateBundle() {
     const emit = (fileName, source) => this.emitFile({ type: 'asset', fileName, source });
     emit('cjs/package.json', '{ "type": "commonjs" }\n');
-    for (const entry of ENTRIES) {
+    for (const [entry] of ENTRIES) {
       const path = posix.relative(posix.dirname(`esm/${entry}`), `cjs/${entry}.js`);
       emit(`esm/${entry}.d.ts`, `export * from '${path}';\n`);
     }
@@ -84,7 +97,7 @@ const chunks = {
 export default [
   {
     ...common,
-    input: { ...entries('.js'), cli: 'dist/lib/cli/main.js' },
+    input: { ...entries('.js'), cli: 'dist/lib/ops/cli/main.js' },
     plugins: [inlineAssets],
     output: [
       { ...chunks, dir: 'dist/esm', format: 'es' },

@@ -1,5 +1,5 @@
-import { rule } from '../options/option-rules.js';
-import { MemoryServer } from '../stores/memory/memory-server.js';
+import { rule } from '../locks/options/option-rules.js';
+import { MemoryServer } from '../locks/stores/memory/memory-server.js';
 import { testClock } from './test-clock.js';
 
 /**

@@ -1,4 +1,4 @@
-import { nativeClock, type Clock } from '../engine/time/clock.js';
+import { nativeClock, type Clock } from '../util/time/clock.js';
 
 /**
  * The clock of the locks in an app's tests. Each time limit is a single timer, because `runOnlyPendingTimers()` and the

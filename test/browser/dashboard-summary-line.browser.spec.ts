@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import type { Browser, Locator, Page } from 'playwright-core';
-import type { DashboardData } from '../../lib/dashboard/dashboard.js';
+import type { DashboardData } from '../../lib/ops/dashboard/dashboard.js';
 import { violationsInBothColours } from '../support/accessibility.js';
 import { cleanUp } from '../support/clean-up.js';
 import { deferred } from '../support/deferred.js';

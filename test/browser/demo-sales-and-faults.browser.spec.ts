@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { Fault, ProcessState } from '../../sample/demo/control/shop-event.js';
-import type { DashboardData } from '../../lib/dashboard/dashboard.js';
+import type { DashboardData } from '../../lib/ops/dashboard/dashboard.js';
 import type { FeedEvent } from '../../sample/demo/control/event-feed.js';
+import type { Fault, ProcessState } from '../../sample/demo/control/shop-event.js';
 import { eventually } from '../support/eventually.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { only, openSales, postTo, type SampleSales } from '../support/sample-sales.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 
 const PIECES = 10;
 const BUYERS = 50;

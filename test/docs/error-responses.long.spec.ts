@@ -14,7 +14,7 @@ import {
   type RedisLockError,
   type RedisLockErrorCode,
 } from 'nestjs-redis-lock';
-import { ERROR_RESPONSES } from '../../lib/nest/transports/error-responses.js';
+import { ERROR_RESPONSES } from '../../lib/nest/framework/transports/error-responses.js';
 import { startHybridApp, type HybridApp } from '../support/hybrid-app.js';
 import { withoutLeak } from '../support/leaks.js';
 import { setTimeout as pause } from 'node:timers/promises';

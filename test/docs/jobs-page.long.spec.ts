@@ -386,12 +386,13 @@ describe('the reference', () => {
   const firstCells = (page: string, title: string): string[] => rowsOf(page, title).map(([cell = '']) => cell);
 
   it('lists all reasons', () => {
-    const [type = ''] = /(?<=type JobSkipReason =)[^;]+/u.exec(readExample('lib/interfaces/job.interface.ts')) ?? [];
+    const [type = ''] =
+      /(?<=type JobSkipReason =)[^;]+/u.exec(readExample('lib/api/interfaces/job.interface.ts')) ?? [];
     expect(firstCells('docs/jobs-reference.md', 'Reason')).toEqual([...(type.match(/\w+/gu) ?? []), 'down']);
   });
 
   it('quotes the log as it is written', () => {
-    const logger = readExample('lib/events/redis-lock.logger.ts');
+    const logger = readExample('lib/nest/events/redis-lock.logger.ts');
     const quotes = firstCells('docs/jobs-reference.md', 'The log says').flatMap((line) =>
       line.split('…').map((part) => part.trim()),
     );

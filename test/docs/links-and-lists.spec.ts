@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { lockKey, LockLostError, type LockLostReason } from 'nestjs-redis-lock';
-import { ERROR_RESPONSES } from '../../lib/nest/transports/error-responses.js';
-import { TRANSPORTS } from '../../lib/nest/transports/transports.js';
+import { ERROR_RESPONSES } from '../../lib/nest/framework/transports/error-responses.js';
+import { TRANSPORTS } from '../../lib/nest/framework/transports/transports.js';
 import { anchorsOf, membersOf, PAGES, readExample, readPages, RECIPES, ROOT, rowsOf } from './readme-code.js';
 
 const manifest = JSON.parse(readExample('package.json')) as {
@@ -139,8 +139,8 @@ describe('the README and its pages', () => {
   });
 
   it('quote lines of the trace as the engine prints them', () => {
-    const files = readdirSync(join(ROOT, 'lib/engine'), { recursive: true, encoding: 'utf8' });
-    const engine = files.filter((file) => file.endsWith('.ts')).map((file) => readExample(`lib/engine/${file}`));
+    const files = readdirSync(join(ROOT, 'lib/locks/engine'), { recursive: true, encoding: 'utf8' });
+    const engine = files.filter((file) => file.endsWith('.ts')).map((file) => readExample(`lib/locks/engine/${file}`));
     const texts = [...engine.join('').matchAll(/trace\?\.\([\w.]+,\s*(['`])(.+?)\1/gu)].map(([, , text = '']) =>
       text.replaceAll(/\$\{.*?\}/gu, '.+'),
     );
@@ -151,7 +151,8 @@ describe('the README and its pages', () => {
 
   it('name files of the engine that exist', () => {
     const files = readExample('docs/design.md').match(/(?<=`)[\w/-]+\.ts(?=`)/gu) ?? [];
-    const exists = (file: string): boolean => ['', 'lib/engine'].some((from) => existsSync(join(ROOT, from, file)));
+    const exists = (file: string): boolean =>
+      ['', 'lib/locks/engine'].some((from) => existsSync(join(ROOT, from, file)));
     expect(files.filter((file) => !exists(file))).toEqual([]);
   });
 });

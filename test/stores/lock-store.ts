@@ -1,6 +1,6 @@
 import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { LIST_LIMITS } from '../../lib/engine/store/give-up-store.interface.js';
-import type { LockStore, ReplaceOutcome } from '../../lib/engine/store/lock-store.interface.js';
+import { LIST_LIMITS } from '../../lib/locks/engine/store/give-up-store.interface.js';
+import type { LockStore, ReplaceOutcome } from '../../lib/locks/engine/store/lock-store.interface.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { uniqueKey } from '../support/unique-key.js';
 

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { MemoryServer } from '../../lib/stores/memory/memory-server.js';
-import { MemoryStore } from '../../lib/stores/memory/memory-store.js';
+import { MemoryServer } from '../../lib/locks/stores/memory/memory-server.js';
+import { MemoryStore } from '../../lib/locks/stores/memory/memory-store.js';
 import { FakeClock } from '../support/fake-clock.js';
 import { describeLockStore } from './lock-store.js';
 

@@ -1,4 +1,4 @@
-import type { LockStore } from '../../lib/engine/store/lock-store.interface.js';
+import type { LockStore } from '../../lib/locks/engine/store/lock-store.interface.js';
 import { eventually } from '../support/eventually.js';
 
 /** What the subscriber of a store has received: the keys for which it was woken, and those that were granted. */

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import type { RedisStore, RedisStoreInit } from '../../lib/stores/redis/redis-store.js';
+import type { RedisStore, RedisStoreInit } from '../../lib/locks/stores/redis/redis-store.js';
 import { clientsLike } from '../support/clients-like.js';
 import { commandCounts, resetCommandCounts } from '../support/command-stats.js';
 import { eventually } from '../support/eventually.js';

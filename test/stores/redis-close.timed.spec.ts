@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { MAX_TIMER_MS } from '../../lib/redis-lock.constants.js';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import { MAX_TIMER_MS } from '../../lib/api/constants.js';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { cleanUp } from '../support/clean-up.js';
+import { clientsLike } from '../support/clients-like.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
-import { clientsLike } from '../support/clients-like.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
 import { watch } from '../support/watch.js';

@@ -1,13 +1,13 @@
 import { beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { Cluster } from 'ioredis';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { startCluster, type TestCluster } from '../chaos/harness/servers/redis-cluster.js';
 import { clusterStoreOn } from '../support/cluster-store.js';
 import { eventually } from '../support/eventually.js';
-import { useAppClient } from '../support/use-app-client.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startRedis } from '../support/redis-server.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { uniqueKey } from '../support/unique-key.js';
+import { useAppClient } from '../support/use-app-client.js';
 
 const COUNT = 200;
 

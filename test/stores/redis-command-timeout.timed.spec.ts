@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { MAX_TIMER_MS } from '../../lib/redis-lock.constants.js';
+import { MAX_TIMER_MS } from '../../lib/api/constants.js';
 import { blockEventLoop } from '../support/block-event-loop.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
-import { openRedisStore, type ClientSettings, type TestRedisStore } from '../support/redis-store.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
+import { openRedisStore, type ClientSettings, type TestRedisStore } from '../support/redis-store.js';
 
 describe('RedisStore.commandTimeout', () => {
   let server: RedisServer;

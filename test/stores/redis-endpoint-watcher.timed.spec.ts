@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Redis } from 'ioredis';
-import { ClusterClientFactory } from '../../lib/stores/redis/cluster/cluster-client-factory.js';
-import type { ClientFactory } from '../../lib/stores/connection/client-factory.js';
-import { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import type { ClientFactory } from '../../lib/locks/stores/connection/client-factory.js';
+import { ClusterClientFactory } from '../../lib/locks/stores/redis/cluster/cluster-client-factory.js';
+import { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { cleanUp } from '../support/clean-up.js';
+import { clientsLike } from '../support/clients-like.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { grant, LEAST_ACL, urlFor } from '../support/least-acl.js';
-import { clientsLike } from '../support/clients-like.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
 import { rejection } from '../support/watch.js';

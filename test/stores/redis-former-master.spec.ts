@@ -1,10 +1,10 @@
 import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { APP_CLIENTS } from '../support/app-clients.js';
+import { startFaultProxy } from '../support/fault-proxy.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
 import { LONG_TIMEOUTS } from '../support/timeouts.mjs';
-import { startFaultProxy } from '../support/fault-proxy.js';
 
 const TTL = 60_000;
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { Cluster, type ClusterOptions } from 'ioredis';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { startCluster } from '../chaos/harness/servers/redis-cluster.js';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { clusterStoreOn } from '../support/cluster-store.js';
 import { eventually } from '../support/eventually.js';
 import { grant, LEAST_ACL, PASSWORD } from '../support/least-acl.js';
-import { useAppClient } from '../support/use-app-client.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
+import { useAppClient } from '../support/use-app-client.js';
 import { openSubscriber, type Received } from './open-subscriber.js';
 
 const TTL = 60_000;

@@ -1,10 +1,9 @@
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
-import type { LockStore, Offer } from '../../lib/engine/store/lock-store.interface.js';
-import { GRANT_MS } from '../../lib/redis-lock.constants.js';
-import { keyOf } from '../../lib/stores/redis/redis-keys.js';
-import { QUEUE_MS } from '../../lib/stores/scripts/lock-format.js';
-import { useAppClient } from '../support/use-app-client.js';
+import { GRANT_MS } from '../../lib/api/constants.js';
+import type { LockStore, Offer } from '../../lib/locks/engine/store/lock-store.interface.js';
+import { keyOf } from '../../lib/locks/stores/redis/redis-keys.js';
+import { QUEUE_MS } from '../../lib/locks/stores/scripts/lock-format.js';
 import { clientsLike } from '../support/clients-like.js';
 import { eventually } from '../support/eventually.js';
 import { openQuorumStore } from '../support/quorum-store.js';
@@ -12,6 +11,7 @@ import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore, openRedisStore, type TestRedisStore } from '../support/redis-store.js';
 import { uniqueKey } from '../support/unique-key.js';
 import { follow } from '../support/until-followed.js';
+import { useAppClient } from '../support/use-app-client.js';
 import { openSubscriber, type Received } from './open-subscriber.js';
 
 const TTL = 60_000;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
-import { decodeGreet, encodeGreet, GREET, UNIDENTIFIED } from '../../lib/stores/scripts/greet.script.js';
-import type { FormerServer, Greeting } from '../../lib/stores/scripts/greet.script.js';
+import { decodeGreet, encodeGreet, GREET, UNIDENTIFIED } from '../../lib/locks/stores/scripts/greet.script.js';
+import type { FormerServer, Greeting } from '../../lib/locks/stores/scripts/greet.script.js';
 import { PASSWORD, urlFor } from '../support/least-acl.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { uniqueKey } from '../support/unique-key.js';

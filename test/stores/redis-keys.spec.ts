@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { LockKeyError } from '../../lib/errors/lock-key.error.js';
-import { toKey } from '../../lib/options/lock-keys.js';
-import { ClusterClientFactory } from '../../lib/stores/redis/cluster/cluster-client-factory.js';
+import { LockKeyError } from '../../lib/api/errors/lock-key.error.js';
+import { toKey } from '../../lib/locks/options/lock-keys.js';
+import { ClusterClientFactory } from '../../lib/locks/stores/redis/cluster/cluster-client-factory.js';
 import {
   keyInSlot,
   keyOf,
@@ -10,9 +10,9 @@ import {
   slotOfKey,
   userKey,
   type KeySpace,
-} from '../../lib/stores/redis/redis-keys.js';
-import { makeRedisStore, openRedisStore } from '../support/redis-store.js';
+} from '../../lib/locks/stores/redis/redis-keys.js';
 import { startRedis } from '../support/redis-server.js';
+import { makeRedisStore, openRedisStore } from '../support/redis-store.js';
 
 const USER_KEYS = [
   'order:1',

@@ -1,10 +1,10 @@
 import { beforeAll } from '@jest/globals';
-import type { LockStore } from '../../lib/engine/store/lock-store.interface.js';
+import type { LockStore } from '../../lib/locks/engine/store/lock-store.interface.js';
+import { APP_CLIENTS } from '../support/app-clients.js';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { clusterStoreOn } from '../support/cluster-store.js';
 import { eventually } from '../support/eventually.js';
 import { grant, LEAST_ACL, PASSWORD, urlFor } from '../support/least-acl.js';
-import { APP_CLIENTS } from '../support/app-clients.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
 import { AGED_TTL, describeLockStore, type StoreUnderTest } from './lock-store.js';

@@ -1,8 +1,8 @@
 // What `minReplicas` means for tickets, for keys in constant use, and for holders while the replica is missing.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import type { Lock } from '../../lib/interfaces/lock.interface.js';
-import { QUANTUM_MS } from '../../lib/redis-lock.constants.js';
+import { QUANTUM_MS } from '../../lib/api/constants.js';
+import type { Lock } from '../../lib/api/interfaces/lock.interface.js';
 import { cleanUp } from '../support/clean-up.js';
 import { clientsLike } from '../support/clients-like.js';
 import { eventually } from '../support/eventually.js';

@@ -1,12 +1,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { blockEventLoop } from '../support/block-event-loop.js';
 import { Checkpoint } from '../support/checkpoint.js';
 import { cleanUp } from '../support/clean-up.js';
+import { clientsLike } from '../support/clients-like.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
-import { clientsLike } from '../support/clients-like.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
 import { startRelay } from '../support/relay.js';

@@ -1,13 +1,13 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { clientsLike } from '../support/clients-like.js';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { eventually } from '../support/eventually.js';
 import { grant, grants, LEAST_ACL, urlFor } from '../support/least-acl.js';
 import { Redis } from 'ioredis';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore, openRedisStore, type TestRedisStore } from '../support/redis-store.js';
-import { openSubscriber } from './open-subscriber.js';
 import { LONG_TIMEOUTS } from '../support/timeouts.mjs';
+import { openSubscriber } from './open-subscriber.js';
 
 const TTL = 60_000;
 const KINDS = { plain: 'host:1:a#1', permits: '.2.host:1:a#1', shared: '.0.host:1:a#1' };

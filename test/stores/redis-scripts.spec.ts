@@ -1,9 +1,9 @@
 import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
-import { ACQUIRE } from '../../lib/stores/scripts/acquire.script.js';
-import type { Script } from '../../lib/stores/connection/script.interface.js';
-import { useAppClient } from '../support/use-app-client.js';
+import type { Script } from '../../lib/locks/stores/connection/script.interface.js';
+import { ACQUIRE } from '../../lib/locks/stores/scripts/acquire.script.js';
 import { uniqueKey } from '../support/unique-key.js';
+import { useAppClient } from '../support/use-app-client.js';
 
 const TTL = '600000';
 

@@ -1,14 +1,14 @@
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { createSentinel } from 'redis';
-import type { ClientFactory } from '../../lib/stores/connection/client-factory.js';
-import { Connection } from '../../lib/stores/connection/connection.js';
-import { runCommand } from '../../lib/stores/connection/script-command.js';
+import type { ClientFactory } from '../../lib/locks/stores/connection/client-factory.js';
+import { Connection } from '../../lib/locks/stores/connection/connection.js';
+import { runCommand } from '../../lib/locks/stores/connection/script-command.js';
 import { blockEventLoop } from '../support/block-event-loop.js';
 import { cleanUp } from '../support/clean-up.js';
+import { clientsLike } from '../support/clients-like.js';
 import { eventually } from '../support/eventually.js';
 import { startFakeSentinel, type FakeSentinel } from '../support/fake-sentinel.js';
-import { clientsLike } from '../support/clients-like.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 
 interface Options {

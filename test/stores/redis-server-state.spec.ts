@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { StoreFailure } from '../../lib/engine/store/lock-store.interface.js';
-import { openRedisStore, type TestRedisStore } from '../support/redis-store.js';
+import { StoreFailure } from '../../lib/locks/engine/store/lock-store.interface.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
+import { openRedisStore, type TestRedisStore } from '../support/redis-store.js';
 import { rejection } from '../support/watch.js';
 
 const TTL = 60_000;

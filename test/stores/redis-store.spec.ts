@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
+import { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { clientsLike } from '../support/clients-like.js';
-import { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { openRedisStore, type ClientSettings } from '../support/redis-store.js';
 import { AGED_TTL, describeLockStore } from './lock-store.js';
 

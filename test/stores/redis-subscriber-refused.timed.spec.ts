@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
-import { clientsLike } from '../support/clients-like.js';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { startBareCluster } from '../support/bare-cluster.js';
+import { clientsLike } from '../support/clients-like.js';
 import { clusterStoreOn } from '../support/cluster-store.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';

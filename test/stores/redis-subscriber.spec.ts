@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
-import type { ClientFactory } from '../../lib/stores/connection/client-factory.js';
+import type { ClientFactory } from '../../lib/locks/stores/connection/client-factory.js';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
 import { clientsLike } from '../support/clients-like.js';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { eventually } from '../support/eventually.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';

@@ -1,13 +1,13 @@
 import { inspect } from 'node:util';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
+import { clientsLike } from '../support/clients-like.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
-import { useAppClient } from '../support/use-app-client.js';
-import { clientsLike } from '../support/clients-like.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
+import { useAppClient } from '../support/use-app-client.js';
 
 const COMMAND_TIMEOUT = 100;
 const SECRET = 'hunter2';

@@ -1,8 +1,8 @@
 import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import type { LockStore } from '../../lib/engine/store/lock-store.interface.js';
-import { SingleTimerClock } from '../../lib/engine/time/single-timer-clock.js';
-import { QuorumStore } from '../../lib/stores/quorum/quorum-store.js';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import type { LockStore } from '../../lib/locks/engine/store/lock-store.interface.js';
+import { QuorumStore } from '../../lib/locks/stores/quorum/quorum-store.js';
+import type { RedisStore } from '../../lib/locks/stores/redis/redis-store.js';
+import { SingleTimerClock } from '../../lib/util/time/single-timer-clock.js';
 import { cleanUp } from '../support/clean-up.js';
 import { clusterStoreOn } from '../support/cluster-store.js';
 import { commandCounts } from '../support/command-stats.js';

@@ -2,7 +2,7 @@ import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis5';
 import { createClient } from 'redis';
 import { createClient as createClient5 } from 'redis5';
-import type { ClientFactory } from '../../lib/stores/connection/client-factory.js';
+import type { ClientFactory } from '../../lib/locks/stores/connection/client-factory.js';
 import { clientsLike } from './clients-like.js';
 
 /** For each client library, a factory that copies an app client's settings. The app client itself never connects. */

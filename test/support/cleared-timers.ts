@@ -1,6 +1,6 @@
 import { getHeapSpaceStatistics } from 'node:v8';
-import type { Clock, Timer } from '../../lib/engine/time/clock.js';
-import { SingleTimerClock } from '../../lib/engine/time/single-timer-clock.js';
+import type { Clock, Timer } from '../../lib/util/time/clock.js';
+import { SingleTimerClock } from '../../lib/util/time/single-timer-clock.js';
 
 /** How many callers wait at the same time, and how many callers one pass creates in total. */
 const WAITING = 500;

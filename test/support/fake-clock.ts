@@ -1,4 +1,4 @@
-import type { Clock } from '../../lib/engine/time/clock.js';
+import type { Clock } from '../../lib/util/time/clock.js';
 
 /** After this many reads of the same time, `now()` throws. Otherwise an endless loop would hang the test forever. */
 const MAX_READS = 200_000;

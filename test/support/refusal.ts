@@ -1,5 +1,5 @@
 import { expect } from '@jest/globals';
-import { RedisLockOptionsError } from '../../lib/errors/redis-lock-options.error.js';
+import { RedisLockOptionsError } from '../../lib/api/errors/redis-lock-options.error.js';
 
 /** Returns the `RedisLockOptionsError` that `run` throws. Fails the test if it throws nothing or another error. */
 export function refusalOf(run: () => unknown): RedisLockOptionsError {

@@ -1,10 +1,10 @@
-import type { ReclaimReport } from '../../lib/engine/context/lock-log.interface.js';
-import { NO_MONITOR } from '../../lib/engine/context/lock-monitor.interface.js';
-import { LockEngine, type AcquireOptions, type EngineInit } from '../../lib/engine/lock-engine.js';
-import type { LockLostError } from '../../lib/errors/lock-lost.error.js';
-import type { LockHandle } from '../../lib/engine/lock/lock-handle.js';
-import { DEFAULT_OPTIONS } from '../../lib/options/lock-options.js';
-import { MemoryServer } from '../../lib/stores/memory/memory-server.js';
+import type { LockLostError } from '../../lib/api/errors/lock-lost.error.js';
+import type { ReclaimReport } from '../../lib/locks/engine/context/lock-log.interface.js';
+import { NO_MONITOR } from '../../lib/locks/engine/context/lock-monitor.interface.js';
+import type { LockHandle } from '../../lib/locks/engine/holder/lock-handle.js';
+import { LockEngine, type AcquireOptions, type EngineInit } from '../../lib/locks/engine/lock-engine.js';
+import { DEFAULT_OPTIONS } from '../../lib/locks/options/lock-options.js';
+import { MemoryServer } from '../../lib/locks/stores/memory/memory-server.js';
 import { FakeClock } from './fake-clock.js';
 import { TappedStore } from './tapped-store.js';
 

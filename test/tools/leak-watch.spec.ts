@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { ValueGenerator } from '../../lib/engine/lease/value-generator.js';
+import { ValueGenerator } from '../../lib/locks/engine/lease/value-generator.js';
 import { markAsRelay, LeakWatch, type Channel } from '../support/leak-watch.js';
 import { RecordingLogger } from '../support/recording-logger.js';
 import { uniqueKey } from '../support/unique-key.js';

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
+import { printValue } from '../../lib/api/errors/print-value.js';
 import { lockKey, RedisLockError, type LockKey } from '../../lib/index.js';
-import { toKey, toKeys } from '../../lib/options/lock-keys.js';
-import { printValue } from '../../lib/errors/print-value.js';
-import { callContext } from '../../lib/with-lock/key/key-context.js';
-import { compileKey } from '../../lib/with-lock/key/key-template.js';
+import { toKey, toKeys } from '../../lib/locks/options/lock-keys.js';
+import { keyOf as storedKeyOf } from '../../lib/locks/stores/redis/redis-keys.js';
+import { callContext } from '../../lib/nest/with-lock/key/key-context.js';
+import { compileKey } from '../../lib/nest/with-lock/key/key-template.js';
 import { expectLinear } from '../support/linear.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
-import { keyOf as storedKeyOf } from '../../lib/stores/redis/redis-keys.js';
 
 /** Strings that are slow to match or to escape when they are repeated many times. */
 const UNITS = ['/', '//@', 'redis://u:p@', ':', '%', '\ud83c', '🎉', '\0', ' ', '[object ', '_null'].map((unit) => ({

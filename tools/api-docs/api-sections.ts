@@ -1,8 +1,10 @@
+import type { ENTRY_FILES } from './exports.js';
+
 /** A section of docs/api.md. */
 export interface ApiSection {
   readonly title: string;
   /** The part of the entry point after the name of the package. */
-  readonly path: '' | `/${string}`;
+  readonly path: keyof typeof ENTRY_FILES;
   /** Where the manual explains these exports, as Markdown. */
   readonly guide: string;
   /** The exports in the order of the page, separated by white space. */

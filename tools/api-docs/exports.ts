@@ -5,14 +5,15 @@ import ts from 'typescript';
 export type ExportedSymbol = readonly [kind: string, ...lines: string[]];
 
 export const ROOT = resolve(import.meta.dirname, '../..');
-/** Paths in lib. */
-export const ENTRY_POINTS: readonly string[] = [
-  'index.ts',
-  'dashboard/index.ts',
-  'opentelemetry/index.ts',
-  'terminus/index.ts',
-  'testing/index.ts',
-];
+/** The file in lib for each entry point, by the part of its name after `nestjs-redis-lock`. */
+export const ENTRY_FILES = {
+  '': 'index.ts',
+  '/dashboard': 'ops/dashboard/index.ts',
+  '/opentelemetry': 'ops/opentelemetry/index.ts',
+  '/terminus': 'ops/terminus/index.ts',
+  '/testing': 'testing/index.ts',
+};
+export const ENTRY_POINTS: readonly string[] = Object.values(ENTRY_FILES);
 
 const LIB = join(ROOT, 'lib');
 const { NoTruncation, UseSingleQuotesForStringLiteralType } = ts.TypeFormatFlags;

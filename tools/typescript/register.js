@@ -14,8 +14,11 @@ const isTypeScript = (url) => url.startsWith('file:') && new URL(url).pathname.e
 function sourceOf(specifier, importer) {
   // These are the `paths` of tsconfig.json. A JavaScript file, such as a benchmark, gets the built package.
   const entry = ENTRY_POINT.exec(specifier);
-  if (entry && isTypeScript(importer))
-    return new URL(`../../lib${entry.groups.folder ?? ''}/index.ts`, import.meta.url);
+  if (entry && isTypeScript(importer)) {
+    const { folder = '' } = entry.groups;
+    const parent = ['', '/testing'].includes(folder) ? 'lib' : 'lib/ops';
+    return new URL(`../../${parent}${folder}/index.ts`, import.meta.url);
+  }
 
   if (!RELATIVE_SCRIPT.test(specifier) || !importer.startsWith('file:')) return undefined;
   const source = new URL(specifier.replace(/js$/u, 'ts'), importer);

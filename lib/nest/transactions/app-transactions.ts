@@ -1,9 +1,13 @@
 import type { ModulesContainer } from '@nestjs/core';
-import type { Transaction, TransactionFinder, TransactionStart } from '../../engine/context/transaction.interface.js';
-import { currentScope } from '../../engine/scope/async-scope.js';
-import { printValue } from '../../errors/print-value.js';
-import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
-import { controllersAndProvidersOf, watchLookups } from '../reflection/discovery.js';
+import { printValue } from '../../api/errors/print-value.js';
+import { RedisLockOptionsError } from '../../api/errors/redis-lock-options.error.js';
+import type {
+  Transaction,
+  TransactionFinder,
+  TransactionStart,
+} from '../../locks/engine/context/transaction.interface.js';
+import { currentScope } from '../../locks/engine/scope/async-scope.js';
+import { controllersAndProvidersOf, watchLookups } from '../framework/reflection/discovery.js';
 import type { Adapter } from './adapter.interface.js';
 import { NESTJS_CLS } from './adapters/nestjs-cls.adapter.js';
 import { TransactionMarker } from './callback-marks.js';

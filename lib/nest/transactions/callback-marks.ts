@@ -3,9 +3,9 @@
  * own async contexts are not enough: most libraries have none, and the others forget the outer transaction while
  * REQUIRES_NEW suspends it.
  */
-import { runWithMarker, type Scope, type ScopeMarker } from '../../engine/scope/async-scope.js';
-import type { ApplyTrap, Method } from '../reflection/replacement.js';
-import { isThenable, startIfLazy } from '../reflection/thenable.js';
+import { runWithMarker, type Scope, type ScopeMarker } from '../../locks/engine/scope/async-scope.js';
+import type { ApplyTrap, Method } from '../framework/reflection/replacement.js';
+import { isThenable, startIfLazy } from '../framework/reflection/thenable.js';
 import { tryRead } from './inspection.js';
 import { onSettled } from './method-hooks.js';
 import { Opening } from './start-marks.js';

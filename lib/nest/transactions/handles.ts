@@ -1,7 +1,7 @@
 /* Follows a transaction through its handle: the library's object that runs its queries, and often ends it too. */
 import { Socket } from 'node:net';
 import { types } from 'node:util';
-import type { ApplyTrap } from '../reflection/replacement.js';
+import type { ApplyTrap } from '../framework/reflection/replacement.js';
 import { hiddenField } from './hidden-field.js';
 import { fieldOf } from './inspection.js';
 import { hookObject, onSettled } from './method-hooks.js';

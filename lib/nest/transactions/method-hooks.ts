@@ -1,7 +1,7 @@
 /* Wraps the methods of database libraries. A wrapped method returns, throws and rejects as it did before. */
 import { types } from 'node:util';
-import { findMethod, prototypesOf, replaceMethod } from '../reflection/discovery.js';
-import { isReplacement, type ApplyTrap } from '../reflection/replacement.js';
+import { findMethod, prototypesOf, replaceMethod } from '../framework/reflection/discovery.js';
+import { isReplacement, type ApplyTrap } from '../framework/reflection/replacement.js';
 import { tryRead } from './inspection.js';
 
 /**

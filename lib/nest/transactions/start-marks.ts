@@ -11,8 +11,8 @@
  * sibling, and drops that mark.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { TransactionStart } from '../../engine/context/transaction.interface.js';
-import type { ApplyTrap } from '../reflection/replacement.js';
+import type { TransactionStart } from '../../locks/engine/context/transaction.interface.js';
+import type { ApplyTrap } from '../framework/reflection/replacement.js';
 import { hiddenField } from './hidden-field.js';
 import { tryRead } from './inspection.js';
 import { onResolved } from './method-hooks.js';

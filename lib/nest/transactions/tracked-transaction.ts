@@ -1,5 +1,5 @@
-import { CommitGuard } from '../../engine/calls/transactions/commit-guard.js';
-import type { Transaction } from '../../engine/context/transaction.interface.js';
+import { CommitGuard } from '../../locks/engine/calls/transactions/commit-guard.js';
+import type { Transaction } from '../../locks/engine/context/transaction.interface.js';
 import { tryRead } from './inspection.js';
 import { isControl, isolationLevelIn } from './statements.js';
 

@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import type { Transaction } from '../../engine/context/transaction.interface.js';
+import type { Transaction } from '../../locks/engine/context/transaction.interface.js';
 import { isInspectable, isObjectOrFunction, ownValueOf } from './inspection.js';
 import { transactionOf } from './transaction-of.js';
 

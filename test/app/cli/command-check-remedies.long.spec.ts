@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { Finding } from '../../../lib/cli/check/finding.js';
+import type { Finding } from '../../../lib/ops/cli/check/finding.js';
 import { STARTS } from '../../chaos/harness/servers/start-topology.js';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { startFakeSentinel } from '../../support/fake-sentinel.js';

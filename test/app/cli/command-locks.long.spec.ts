@@ -141,7 +141,16 @@ it('the CLI releases a lock of an app, whose holder is notified', async () => {
   const lock = await locks.acquire('order:1', { ttl: '1h' });
 
   const env = { REDIS_URL: process.env.TEST_REDIS_URL ?? '' };
-  const command = runProgram('../lib/cli/main.ts', env, 'release', 'order:1', '--yes', '--json', '--prefix', keyPrefix);
+  const command = runProgram(
+    '../lib/ops/cli/main.ts',
+    env,
+    'release',
+    'order:1',
+    '--yes',
+    '--json',
+    '--prefix',
+    keyPrefix,
+  );
 
   expect(await command.exited).toMatchObject({ code: 0 });
   expect(command.output()).toMatch(/"outcome": ?"released"/u);

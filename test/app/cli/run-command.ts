@@ -15,7 +15,7 @@ export interface Result {
 
 /** The program to test. `LOCK_COMMAND_BIN` names an installed one instead of the source. */
 export async function commandPath(): Promise<string> {
-  return process.env.LOCK_COMMAND_BIN ?? compileOnce('../lib/cli/main.ts');
+  return process.env.LOCK_COMMAND_BIN ?? compileOnce('../lib/ops/cli/main.ts');
 }
 
 /** Starts a program with only `PATH` and `env` as its environment, so it finds no other Redis server. */

@@ -1,15 +1,15 @@
 import { expect, it, jest } from '@jest/globals';
 import { Cron } from '@nestjs/schedule';
 import { CronJob } from 'cron';
-import { WRITE_RECORD } from '../../../lib/stores/scripts/write-record.script.js';
+import { WRITE_RECORD } from '../../../lib/locks/stores/scripts/write-record.script.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { deferred } from '../../support/deferred.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy } from '../../support/fault-proxy.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { shaOf } from '../../support/sha-of.js';
-import { Fleet, lastTick, modulesOn, NAME, type FleetInit } from './support/fleet.js';
 import { WARM_UP } from '../../support/timeouts.mjs';
+import { Fleet, lastTick, modulesOn, NAME, type FleetInit } from './support/fleet.js';
 
 const HOUR = 3_600_000;
 const WEEK = 7 * 24 * HOUR;

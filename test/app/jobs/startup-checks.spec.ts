@@ -4,7 +4,7 @@ import { OnEvent } from '@nestjs/event-emitter';
 import { Cron, Interval, ScheduleModule, Timeout } from '@nestjs/schedule';
 import { OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
-import { SWITCHES } from '../../../lib/nest/reflection/schedule-metadata.js';
+import { SWITCHES } from '../../../lib/nest/framework/reflection/schedule-metadata.js';
 import { applyDecorators, naive } from '../../support/apply-decorators.js';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 import { startContext, type NestContextOptions } from '../../support/nest-context.js';

@@ -1,6 +1,6 @@
 import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Lock, LockOptions, RedisLockService } from 'nestjs-redis-lock';
-import { POLLER } from '../../../lib/stores/scripts/lock-format.js';
+import { POLLER } from '../../../lib/locks/stores/scripts/lock-format.js';
 import { Workers } from '../../chaos/harness/workers/workers.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';

@@ -1,7 +1,7 @@
 // A deploy under conditions of production: processes of the last release and of today's build share one Redis, with TLS
 // and some milliseconds away. Nothing fails but the master in one test, so no caller may get an error.
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { QUANTUM_MS } from '../../../lib/redis-lock.constants.js';
+import { QUANTUM_MS } from '../../../lib/api/constants.js';
 import { check } from '../../chaos/harness/checker/check.js';
 import type { Section } from '../../chaos/harness/checker/history.js';
 import { now } from '../../chaos/harness/clock.mjs';

@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import type { Connection } from 'nestjs-redis-lock';
-import { keyOf } from '../../../lib/stores/redis/redis-keys.js';
+import { keyOf } from '../../../lib/locks/stores/redis/redis-keys.js';
 import { Workers } from '../../chaos/harness/workers/workers.js';
+import { startBareCluster } from '../../support/bare-cluster.js';
 import { eventually } from '../../support/eventually.js';
-import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { grant, grants, LEAST_ACL, PASSWORD, urlFor } from '../../support/least-acl.js';
 import { liveThrough } from '../../support/life-of-locks.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
-import { startBareCluster } from '../../support/bare-cluster.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { rejection, watch } from '../../support/watch.js';
 
 /** The permissions for wake-ups. Without them, waiting processes poll. */

@@ -1,10 +1,10 @@
 import { beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Redis } from 'ioredis';
 import type { ListOptions, Lock, LockInfo, RedisLockModuleOptions, RedisLockService } from 'nestjs-redis-lock';
-import type { RedisStore } from '../../../lib/stores/redis/redis-store.js';
+import type { RedisStore } from '../../../lib/locks/stores/redis/redis-store.js';
+import { startIndependentServers } from '../../chaos/harness/servers/independent-servers.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
-import { startIndependentServers } from '../../chaos/harness/servers/independent-servers.js';
 import { grant, LEAST_ACL, urlFor } from '../../support/least-acl.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';

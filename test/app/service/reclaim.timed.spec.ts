@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import type { Lock, LockOptions, RedisLockModuleOptions } from 'nestjs-redis-lock';
-import { GRACE_MS, MAX_GRACE_DELAY_MS } from '../../../lib/redis-lock.constants.js';
+import { GRACE_MS, MAX_GRACE_DELAY_MS } from '../../../lib/api/constants.js';
 import { STARTS } from '../../chaos/harness/servers/start-topology.js';
 import { untilServers } from '../../chaos/harness/servers/until-servers.js';
 import { blockEventLoop } from '../../support/block-event-loop.js';

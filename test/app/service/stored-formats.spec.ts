@@ -10,7 +10,7 @@ import { CronJob } from 'cron';
 import { Redis } from 'ioredis';
 import type { RedisLockService, RunningJob } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
-import { Dashboard } from '../../../lib/dashboard/dashboard.js';
+import { Dashboard } from '../../../lib/ops/dashboard/dashboard.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy } from '../../support/fault-proxy.js';

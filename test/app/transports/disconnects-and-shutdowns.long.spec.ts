@@ -14,7 +14,7 @@ import { ModulesContainer, NestFactory } from '@nestjs/core';
 import { ClientProxyFactory, EventPattern, Transport } from '@nestjs/microservices';
 import { RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { lastValueFrom } from 'rxjs';
-import { AppLifecycle } from '../../../lib/nest/patches/app-lifecycle.js';
+import { AppLifecycle } from '../../../lib/nest/framework/patches/app-lifecycle.js';
 import { freePort } from '../../../tools/redis-server/free-port.js';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { eventually } from '../../support/eventually.js';

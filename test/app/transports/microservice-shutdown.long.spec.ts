@@ -30,7 +30,7 @@ it('the wait for the last responses ends under fake timers that were installed b
   const program = `
     require('node:test').mock.timers.enable({ apis: ['setTimeout'] });
     require('node:module').syncBuiltinESMExports();
-    import('./lib/engine/time/real-time.ts').then(({ realSleep }) => realSleep(200)).then(() => console.log('ended'));
+    import('./lib/util/time/real-time.ts').then(({ realSleep }) => realSleep(200)).then(() => console.log('ended'));
   `;
   const args = [...WITH_TYPESCRIPT, '--input-type=commonjs', '--eval', program];
   const { stdout } = await promisify(execFile)(process.execPath, args);

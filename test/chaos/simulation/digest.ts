@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { ValueGenerator } from '../../../lib/engine/lease/value-generator.js';
+import { ValueGenerator } from '../../../lib/locks/engine/lease/value-generator.js';
 import { QuorumWatcher } from './quorum/quorum-watcher.js';
 import { SimulatedRedis } from './redis/simulated-redis.js';
 import { BaseWatcher } from './watchers/base-watcher.js';

@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LockOptions, RedisLockService } from 'nestjs-redis-lock';
-import type { LockView } from '../../../lib/cli/lock-view.js';
+import type { LockView } from '../../../lib/ops/cli/lock-view.js';
 import { run, runJson } from '../../app/cli/run-command.js';
 import { collectGarbage } from '../../support/collect-garbage.js';
 import { deferred } from '../../support/deferred.js';

@@ -14,7 +14,8 @@ export function openEditor(openFiles: ReadonlyMap<string, string>): ts.LanguageS
   const readFile = (path: string): string | undefined => files.get(normalize(path)) ?? ts.sys.readFile(path);
   const paths = {
     'nestjs-redis-lock': [join(DECLARATIONS, 'lib/index.d.ts')],
-    'nestjs-redis-lock/*': [join(DECLARATIONS, 'lib/*/index.d.ts')],
+    'nestjs-redis-lock/testing': [join(DECLARATIONS, 'lib/testing/index.d.ts')],
+    'nestjs-redis-lock/*': [join(DECLARATIONS, 'lib/ops/*/index.d.ts')],
   };
   const options = { ...readCompilerOptions(), paths, declaration: false };
 

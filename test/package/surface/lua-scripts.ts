@@ -8,7 +8,7 @@ export interface LuaScript {
   readonly inGrace?: unknown;
 }
 
-const FOLDER = new URL('../../../lib/stores/scripts/', import.meta.url);
+const FOLDER = new URL('../../../lib/locks/stores/scripts/', import.meta.url);
 
 /** Returns every script that the package sends to Redis, sorted by name. */
 export async function readLuaScripts(): Promise<readonly LuaScript[]> {

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { expect, it } from '@jest/globals';
-import { ACQUIRE } from '../../../lib/stores/scripts/acquire.script.js';
+import { ACQUIRE } from '../../../lib/locks/stores/scripts/acquire.script.js';
 import { runProgram } from '../../support/run-program.js';
 import { readSurface } from './read-surface.js';
 

@@ -1,5 +1,5 @@
 // What all changes to a job record have in common. tick-updates.ts and run-updates.ts build those changes.
-import type { JobRun } from '../../../interfaces/job.interface.js';
+import type { JobRun } from '../../../api/interfaces/job.interface.js';
 import { lifeOfTick, type Job, type ManualCall, type Skip } from './job.js';
 import type { Ending, JobRecord, Progress } from './record-format.js';
 

@@ -1,5 +1,5 @@
 // Pure functions that interpret a job record: which ticks are handled, which is next, and whether a tick may run again.
-import type { JobRun } from '../../../interfaces/job.interface.js';
+import type { JobRun } from '../../../api/interfaces/job.interface.js';
 import { DATES, isTimer, MIN_TOLERANCE_MS, toleranceOf, type Job, type Schedule, type Tick } from './job.js';
 import { hasReceipt, receiptOfSuccess } from './receipts.js';
 import { idOf, lastCallOf, tombstoneOf, type JobRecord, type Progress } from './record-format.js';

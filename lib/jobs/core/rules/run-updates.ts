@@ -1,5 +1,5 @@
 // Pure functions that build the record updates for a run's start and outcome.
-import type { JobRun } from '../../../interfaces/job.interface.js';
+import type { JobRun } from '../../../api/interfaces/job.interface.js';
 import { LATE, type Job, type Tick } from './job.js';
 import { receiptOfSuccess, withReceipt } from './receipts.js';
 import { idOf, type JobRecord, type Progress } from './record-format.js';

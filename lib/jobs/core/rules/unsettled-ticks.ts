@@ -4,7 +4,7 @@
 // A record stores only the last run, and a new run hides an earlier missed tick. So "Run again" saves the other
 // unsettled ticks as receipts (see receipts.ts) that contain the new run's ID. These receipts only count while that run
 // is the job's last run, so no other writer has to delete them.
-import type { JobRun } from '../../../interfaces/job.interface.js';
+import type { JobRun } from '../../../api/interfaces/job.interface.js';
 import type { UnsettledTick } from './job-health.js';
 import { UNSETTLED } from './receipts.js';
 import { idOf, type JobRecord } from './record-format.js';

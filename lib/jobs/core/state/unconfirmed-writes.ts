@@ -1,4 +1,4 @@
-import type { Clock } from '../../../engine/time/clock.js';
+import type { Clock } from '../../../util/time/clock.js';
 import type { Job } from '../rules/job.js';
 import { hasReceipt } from '../rules/receipts.js';
 import type { Report } from '../rules/record-update.js';

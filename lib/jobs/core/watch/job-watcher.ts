@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
-import type { Timer } from '../../../engine/time/clock.js';
-import { WaitGroup } from '../../../engine/util/wait-group.js';
-import { LockBackendError } from '../../../errors/lock-backend.error.js';
+import { LockBackendError } from '../../../api/errors/lock-backend.error.js';
+import type { Timer } from '../../../util/time/clock.js';
+import { WaitGroup } from '../../../util/wait-group.js';
 import type { Job, Tick } from '../rules/job.js';
 import type { JobContext } from '../state/context.js';
 import { PollQueue } from './poll-queue.js';

@@ -6,8 +6,8 @@
  * `parentTransaction`.
  */
 import { types } from 'node:util';
-import type { ApplyTrap } from '../../reflection/replacement.js';
-import { ignoreFailure } from '../../reflection/thenable.js';
+import type { ApplyTrap } from '../../framework/reflection/replacement.js';
+import { ignoreFailure } from '../../framework/reflection/thenable.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
 import { closeOf, commits, link, openTransactionOf, wasHandle, type HandleHook } from '../handles.js';

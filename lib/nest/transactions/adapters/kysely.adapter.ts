@@ -5,7 +5,7 @@
  * Undocumented: `getExecutor()`, the name of its `adapter`'s class, and that an idle `trx` provides its connection at
  * once.
  */
-import type { ApplyTrap } from '../../reflection/replacement.js';
+import type { ApplyTrap } from '../../framework/reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
 import { commits, ends, link, openTransactionOf, rollsBack, sends, wasHandle, type HandleHook } from '../handles.js';

@@ -6,9 +6,9 @@
  * Undocumented: a manager's `shouldRefresh()`, the entity factory's `mergeData()`, the entity loader's
  * `filterCollections()` with its `filtered` option, and a collection's `hydrate()`.
  */
-import { locksInScope } from '../../../engine/scope/async-scope.js';
-import { ManualHolder } from '../../../engine/scope/manual-holder.js';
-import type { ApplyTrap } from '../../reflection/replacement.js';
+import { locksInScope } from '../../../locks/engine/scope/async-scope.js';
+import { ManualHolder } from '../../../locks/engine/scope/manual-holder.js';
+import type { ApplyTrap } from '../../framework/reflection/replacement.js';
 import { fieldOf, tryRead } from '../inspection.js';
 import { hookClassOf, onResolved } from '../method-hooks.js';
 import {

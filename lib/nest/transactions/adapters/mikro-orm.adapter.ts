@@ -4,7 +4,7 @@
  *
  * Undocumented: a manager's `getContext()`, and a connection's `getKnex()` and `getClient()`.
  */
-import type { ApplyTrap } from '../../reflection/replacement.js';
+import type { ApplyTrap } from '../../framework/reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
 import { link, openTransactionOf } from '../handles.js';

@@ -4,9 +4,9 @@
  * Undocumented: a session's `client` and `transaction.isStarting`, that the driver reads its `isPinned` before each
  * operation, and the `explicit` option.
  */
-import { nativeClock } from '../../../engine/time/clock.js';
-import { hide } from '../../../errors/redis-lock.error.js';
-import type { ApplyTrap } from '../../reflection/replacement.js';
+import { hide } from '../../../api/errors/redis-lock.error.js';
+import { nativeClock } from '../../../util/time/clock.js';
+import type { ApplyTrap } from '../../framework/reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
 import { commits, ends, link, openTransactionOf, rollsBack, wasHandle, type HandleHook } from '../handles.js';

@@ -5,7 +5,7 @@
  * Undocumented: a pool's `Client`, and a client's `connection` with its `readyForQuery` event.
  */
 import type { EventEmitter } from 'node:events';
-import type { ApplyTrap } from '../../reflection/replacement.js';
+import type { ApplyTrap } from '../../framework/reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { closeOf, link, openTransactionOf } from '../handles.js';
 import { fieldOf, inheritsMethods, tryRead } from '../inspection.js';

@@ -5,8 +5,8 @@
  * Undocumented: a client's `_originalClient`, `_activeProvider`, `_engineConfig.transactionOptions`,
  * `_createItxClient()` and `_request()`.
  */
-import { nativeClock } from '../../../engine/time/clock.js';
-import type { ApplyTrap } from '../../reflection/replacement.js';
+import { nativeClock } from '../../../util/time/clock.js';
+import type { ApplyTrap } from '../../framework/reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
 import { link, openTransactionOf } from '../handles.js';

@@ -3,7 +3,7 @@
  *
  * Undocumented: all members of `Transaction` below, its `cleanup()` and `forceCleanup()`, and `dialect.Query`.
  */
-import type { ApplyTrap } from '../../reflection/replacement.js';
+import type { ApplyTrap } from '../../framework/reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
 import { closeOf, commits, ends, link, openTransactionOf, rollsBack, wasHandle } from '../handles.js';

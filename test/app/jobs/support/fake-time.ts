@@ -2,7 +2,7 @@ import { jest } from '@jest/globals';
 import { Cron, Interval } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import type { RunningJob } from 'nestjs-redis-lock';
-import { viewOfJob } from '../../../../lib/cli/job-view.js';
+import { viewOfJob } from '../../../../lib/ops/cli/job-view.js';
 import { Fleet, NAME, testingModules, type FleetInit, type Replica } from './fleet.js';
 
 export const SECOND = 1_000;

@@ -7,7 +7,7 @@ import { OnEvent } from '@nestjs/event-emitter';
 import { EventPattern, MessagePattern } from '@nestjs/microservices';
 import { WebSocketGateway } from '@nestjs/websockets';
 import { WithLock, type WithLockOptions } from 'nestjs-redis-lock';
-import { BULL_LISTENER, BULL_PROCESSOR } from '../../../../lib/nest/reflection/callbacks.js';
+import { BULL_LISTENER, BULL_PROCESSOR } from '../../../../lib/nest/framework/reflection/callbacks.js';
 import { applyDecorators, naive } from '../../../support/apply-decorators.js';
 import { wrapping } from '../../../support/neighbours.js';
 import { startContext } from '../../../support/nest-context.js';

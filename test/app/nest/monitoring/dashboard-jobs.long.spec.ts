@@ -4,17 +4,17 @@ import { Injectable } from '@nestjs/common';
 import { Cron, ScheduleModule } from '@nestjs/schedule';
 import { OnOneReplica, type RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
-import type { DashboardData } from '../../../../lib/dashboard/dashboard.js';
-import { MAX_JOBS } from '../../../../lib/dashboard/job-table.js';
+import type { DashboardData } from '../../../../lib/ops/dashboard/dashboard.js';
+import { MAX_JOBS } from '../../../../lib/ops/dashboard/job-table.js';
 import { deferred } from '../../../support/deferred.js';
+import { DISTANT_PATTERN, DISTANT_TICK } from '../../../support/distant-tick.js';
 import { eventually } from '../../../support/eventually.js';
 import { startHttpApp, type HttpApp } from '../../../support/http-app.js';
 import { leaveJobRecord } from '../../../support/job-records.js';
 import { startContext } from '../../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../../support/redis-server.js';
-import { rejection } from '../../../support/watch.js';
-import { DISTANT_PATTERN, DISTANT_TICK } from '../../../support/distant-tick.js';
 import { WARM_UP } from '../../../support/timeouts.mjs';
+import { rejection } from '../../../support/watch.js';
 
 const HOUR_MS = 3_600_000;
 

@@ -5,7 +5,7 @@ import { Cron, ScheduleModule } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import { OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
-import type { DashboardData } from '../../../../lib/dashboard/dashboard.js';
+import type { DashboardData } from '../../../../lib/ops/dashboard/dashboard.js';
 import { DISTANT_PATTERN } from '../../../support/distant-tick.js';
 import { eventually } from '../../../support/eventually.js';
 import { startHttpApp } from '../../../support/http-app.js';

@@ -22,9 +22,9 @@ import {
 import { RedisLockDashboardModule, type RedisLockDashboardOptions } from 'nestjs-redis-lock/dashboard';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { map } from 'rxjs';
-import type { DashboardData } from '../../../../lib/dashboard/dashboard.js';
-import { digest } from '../../../../lib/engine/util/crypto.js';
-import { QUANTUM_MS } from '../../../../lib/redis-lock.constants.js';
+import { QUANTUM_MS } from '../../../../lib/api/constants.js';
+import type { DashboardData } from '../../../../lib/ops/dashboard/dashboard.js';
+import { digest } from '../../../../lib/util/crypto.js';
 import { freePort } from '../../../../tools/redis-server/free-port.js';
 import { eventually } from '../../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpApp, type HttpAppOptions } from '../../../support/http-app.js';

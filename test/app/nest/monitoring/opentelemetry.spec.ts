@@ -13,7 +13,7 @@ import {
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider, type ReadableSpan } from '@opentelemetry/sdk-trace';
 import type { Lock, LockOptions } from 'nestjs-redis-lock';
 import { RedisLockTelemetryModule, type RedisLockTelemetryOptions } from 'nestjs-redis-lock/opentelemetry';
-import { keyOf } from '../../../../lib/stores/redis/redis-keys.js';
+import { keyOf } from '../../../../lib/locks/stores/redis/redis-keys.js';
 import { eventually } from '../../../support/eventually.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
 import { sendCommand } from '../../../support/send-command.js';

@@ -4,7 +4,7 @@ import { CronJob } from 'cron';
 import { RedisLockService, type LockOptions } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { LockTestControl, LockTestServer, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
-import { Dashboard } from '../../../../lib/dashboard/dashboard.js';
+import { Dashboard } from '../../../../lib/ops/dashboard/dashboard.js';
 import { RecordingLogger } from '../../../support/recording-logger.js';
 import { startModule } from '../../../support/start-module.js';
 

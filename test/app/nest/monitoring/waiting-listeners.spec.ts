@@ -4,16 +4,16 @@ import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitte
 import { RedisLockService, WithLock, type WithLockOptions } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { LockTestControl, LockTestServer, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
-import { Dashboard } from '../../../../lib/dashboard/dashboard.js';
-import { MAX_WAITING_LISTENERS } from '../../../../lib/engine/calls/listener-waits.js';
-import { runWithMarker } from '../../../../lib/engine/scope/async-scope.js';
-import { RequestMarker } from '../../../../lib/engine/scope/client-request.js';
-import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
+import { MAX_WAITING_LISTENERS } from '../../../../lib/locks/engine/calls/listener-waits.js';
+import { runWithMarker } from '../../../../lib/locks/engine/scope/async-scope.js';
+import { RequestMarker } from '../../../../lib/locks/engine/scope/client-request.js';
+import { DEFAULT_OPTIONS } from '../../../../lib/locks/options/lock-options.js';
+import { Dashboard } from '../../../../lib/ops/dashboard/dashboard.js';
 import { RecordingLogger } from '../../../support/recording-logger.js';
 import { startModule } from '../../../support/start-module.js';
 import { testEngine } from '../../../support/test-engine.js';
-import { FakeTransaction } from '../../../unit/engine/fake-transactions.js';
 import { watch } from '../../../support/watch.js';
+import { FakeTransaction } from '../../../unit/locks/engine/calls/transactions/fake-transactions.js';
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

@@ -2,7 +2,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
-import { HEALTH_KEY } from '../../../../lib/redis-lock.constants.js';
+import { HEALTH_KEY } from '../../../../lib/api/constants.js';
 import { freePort } from '../../../../tools/redis-server/free-port.js';
 import { startIndependentServers } from '../../../chaos/harness/servers/independent-servers.js';
 import { startCluster } from '../../../chaos/harness/servers/redis-cluster.js';

@@ -1,5 +1,5 @@
 import { beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { GRACE_MS } from '../../../../lib/redis-lock.constants.js';
+import { GRACE_MS } from '../../../../lib/api/constants.js';
 import { faultNamed } from '../../../chaos/harness/faults/faults.js';
 import { startCluster, type TestCluster } from '../../../chaos/harness/servers/redis-cluster.js';
 import { eventually } from '../../../support/eventually.js';

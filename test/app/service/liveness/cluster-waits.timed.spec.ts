@@ -2,14 +2,14 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import type { Connection } from 'nestjs-redis-lock';
 import { createCluster } from 'redis';
-import { keyOf } from '../../../../lib/stores/redis/redis-keys.js';
+import { keyOf } from '../../../../lib/locks/stores/redis/redis-keys.js';
 import { startBareCluster } from '../../../support/bare-cluster.js';
 import { eventually } from '../../../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../../../support/fault-proxy.js';
-import { useAppClient } from '../../../support/use-app-client.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
-import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 import type { RedisServer } from '../../../support/redis-server.js';
+import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
+import { useAppClient } from '../../../support/use-app-client.js';
 
 const TERMS = { ttl: 60_000, wait: 60_000 };
 /** The longest delay that killed processes may cause, plus time for one wake-up and one attempt. */

@@ -1,5 +1,5 @@
-import { checkWritable } from '../../../../lib/stores/connection/check-writable.js';
-import { Session } from '../../../../lib/stores/connection/session.js';
+import { checkWritable } from '../../../../lib/locks/stores/connection/check-writable.js';
+import { Session } from '../../../../lib/locks/stores/connection/session.js';
 import { clientsLike } from '../../../support/clients-like.js';
 
 /** Opens a connection and gives it up at once. Nothing else keeps the process alive. */

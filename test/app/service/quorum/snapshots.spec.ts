@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { RedisLockService } from 'nestjs-redis-lock';
-import type { Finding } from '../../../../lib/cli/check/finding.js';
+import type { Finding } from '../../../../lib/ops/cli/check/finding.js';
 import { eventually } from '../../../support/eventually.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../../support/redis-server.js';

@@ -1,8 +1,8 @@
-import type { LockEngine } from '../../../../lib/engine/lock-engine.js';
+import type { LockEngine } from '../../../../lib/locks/engine/lock-engine.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { Log } from '../trace.js';
-import type { Weather } from '../world/weather.js';
 import type { BaseWatcher } from '../watchers/base-watcher.js';
+import type { Weather } from '../world/weather.js';
 
 export interface BaseCallerInit {
   readonly process: SimulatedProcess;

@@ -1,13 +1,13 @@
-import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
-import { CancellationToken } from '../../../../lib/engine/util/cancellation-token.js';
-import { LockNotAcquiredError } from '../../../../lib/errors/lock-not-acquired.error.js';
-import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
-import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
+import { LockNotAcquiredError } from '../../../../lib/api/errors/lock-not-acquired.error.js';
+import { RedisLockError } from '../../../../lib/api/errors/redis-lock.error.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import type { AcquireOptions } from '../../../../lib/locks/engine/lock-engine.js';
+import { DEFAULT_OPTIONS } from '../../../../lib/locks/options/lock-options.js';
+import { CancellationToken } from '../../../../lib/util/cancellation-token.js';
+import type { Holding, Waiting } from '../watchers/watched.js';
+import { BaseCaller, type BaseCallerInit } from './base-caller.js';
 import type { HandOffs } from './hand-offs.js';
 import { ALONE, drawPermits, type Sharing } from './sharing.js';
-import { BaseCaller, type BaseCallerInit } from './base-caller.js';
-import type { Holding, Waiting } from '../watchers/watched.js';
 
 export const KEYS = ['a', 'b'] as const;
 /** On average, this many callers per process ask for several keys in one call. */

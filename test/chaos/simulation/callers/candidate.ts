@@ -1,14 +1,14 @@
-import { LeaderElection } from '../../../../lib/engine/leader-election.js';
-import { NO_MONITOR, type LockMonitor } from '../../../../lib/engine/context/lock-monitor.interface.js';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
-import { LockClosedError } from '../../../../lib/errors/lock-closed.error.js';
-import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
-import { toLeadOptions } from '../../../../lib/options/lead-options.js';
-import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
-import { BaseCaller, type BaseCallerInit } from './base-caller.js';
+import { LockClosedError } from '../../../../lib/api/errors/lock-closed.error.js';
+import { RedisLockError } from '../../../../lib/api/errors/redis-lock.error.js';
+import { NO_MONITOR, type LockMonitor } from '../../../../lib/locks/engine/context/lock-monitor.interface.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import { LeaderElection } from '../../../../lib/locks/engine/leader-election.js';
+import { toLeadOptions } from '../../../../lib/locks/options/lead-options.js';
+import { DEFAULT_OPTIONS } from '../../../../lib/locks/options/lock-options.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
-import type { Holding, Waiting } from '../watchers/watched.js';
 import type { BaseWatcher } from '../watchers/base-watcher.js';
+import type { Holding, Waiting } from '../watchers/watched.js';
+import { BaseCaller, type BaseCallerInit } from './base-caller.js';
 
 const LABEL = 'lead';
 const MEAN_CALL_MS = 2_500;

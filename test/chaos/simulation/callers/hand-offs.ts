@@ -1,5 +1,5 @@
-import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
-import { ticketFor } from '../../../../lib/engine/lock/ticket.js';
+import { ticketFor } from '../../../../lib/locks/engine/holder/ticket.js';
+import type { AcquireOptions } from '../../../../lib/locks/engine/lock-engine.js';
 import type { HandOffWatch } from '../watchers/hand-off-watch.js';
 import type { Holding } from '../watchers/watched.js';
 

@@ -1,10 +1,10 @@
-import type { Keys } from '../../../../lib/engine/calls/acquire-options.interface.js';
-import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
-import { runHolding } from '../../../../lib/engine/scope/async-scope.js';
-import { EXCLUSIVE, READERS } from '../../../../lib/engine/store/permits.js';
-import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
-import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
+import { RedisLockError } from '../../../../lib/api/errors/redis-lock.error.js';
+import type { Keys } from '../../../../lib/locks/engine/calls/acquire-options.interface.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import type { AcquireOptions } from '../../../../lib/locks/engine/lock-engine.js';
+import { runHolding } from '../../../../lib/locks/engine/scope/async-scope.js';
+import { EXCLUSIVE, READERS } from '../../../../lib/locks/engine/store/permits.js';
+import { DEFAULT_OPTIONS } from '../../../../lib/locks/options/lock-options.js';
 import { canonicalOf, NestedCall } from '../watchers/nested-call.js';
 import type { NestingWatch } from '../watchers/nesting-watch.js';
 import { BaseCaller, type BaseCallerInit } from './base-caller.js';

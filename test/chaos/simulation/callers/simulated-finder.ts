@@ -3,7 +3,7 @@ import type {
   Transaction,
   TransactionFinder,
   TransactionStart,
-} from '../../../../lib/engine/context/transaction.interface.js';
+} from '../../../../lib/locks/engine/context/transaction.interface.js';
 
 const callbacks = new AsyncLocalStorage<readonly Transaction[]>();
 const starts = new AsyncLocalStorage<readonly TransactionStart[]>();

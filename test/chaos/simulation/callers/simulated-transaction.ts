@@ -1,5 +1,5 @@
-import { CommitGuard } from '../../../../lib/engine/calls/transactions/commit-guard.js';
-import type { Transaction } from '../../../../lib/engine/context/transaction.interface.js';
+import { CommitGuard } from '../../../../lib/locks/engine/calls/transactions/commit-guard.js';
+import type { Transaction } from '../../../../lib/locks/engine/context/transaction.interface.js';
 
 /** How the calls in a transaction can know it. */
 export const WAYS_TO_KNOW = ['argument', 'callback', 'start', 'start and argument'] as const;

@@ -1,4 +1,4 @@
-import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
+import { DEFAULT_OPTIONS } from '../../../../lib/locks/options/lock-options.js';
 import { BaseCaller, type BaseCallerInit } from './base-caller.js';
 
 export interface SteadyCallerInit extends BaseCallerInit {

@@ -1,9 +1,9 @@
-import type { Keys } from '../../../../lib/engine/calls/acquire-options.interface.js';
-import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
-import { runHolding } from '../../../../lib/engine/scope/async-scope.js';
-import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
-import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
+import { RedisLockError } from '../../../../lib/api/errors/redis-lock.error.js';
+import type { Keys } from '../../../../lib/locks/engine/calls/acquire-options.interface.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import type { AcquireOptions } from '../../../../lib/locks/engine/lock-engine.js';
+import { runHolding } from '../../../../lib/locks/engine/scope/async-scope.js';
+import { DEFAULT_OPTIONS } from '../../../../lib/locks/options/lock-options.js';
 import type { CommitWatch } from '../watchers/commit-watch.js';
 import type { DeadlockWatch } from '../watchers/deadlock-watch.js';
 import { BaseCaller, type BaseCallerInit } from './base-caller.js';

@@ -1,4 +1,4 @@
-import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
+import { LockBackendError } from '../../../../lib/api/errors/lock-backend.error.js';
 import type { JobMethod } from './job-method.js';
 import { catchUpOf, FIRST_TICK, JOB } from './plan.js';
 import type { Replica } from './replica.js';

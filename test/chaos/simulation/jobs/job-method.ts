@@ -1,6 +1,6 @@
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
-import type { RunningJob } from '../../../../lib/interfaces/job.interface.js';
-import type { Lock } from '../../../../lib/interfaces/lock.interface.js';
+import type { RunningJob } from '../../../../lib/api/interfaces/job.interface.js';
+import type { Lock } from '../../../../lib/api/interfaces/lock.interface.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
 import type { Run } from './history.js';
 import { FIRST_TICK, QUICK, stormEndOf, type Work } from './plan.js';
 import { JobFailure, type Replica } from './replica.js';

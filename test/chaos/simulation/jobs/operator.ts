@@ -1,8 +1,8 @@
 import { Logger } from '@nestjs/common';
-import { viewOfJob } from '../../../../lib/cli/job-view.js';
-import { JobControl } from '../../../../lib/dashboard/job-control.js';
-import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
-import type { RedisLockService } from '../../../../lib/service/redis-lock.service.js';
+import { LockBackendError } from '../../../../lib/api/errors/lock-backend.error.js';
+import type { RedisLockService } from '../../../../lib/nest/service/redis-lock.service.js';
+import { viewOfJob } from '../../../../lib/ops/cli/job-view.js';
+import { JobControl } from '../../../../lib/ops/dashboard/job-control.js';
 import { Dice } from '../../../support/random.mjs';
 import type { Status } from './history.js';
 import { sinceFirstTick, type JobServers } from './job-servers.js';

@@ -1,5 +1,5 @@
-import type { Clock } from '../../../../lib/engine/time/clock.js';
-import type { AddableCronJob } from '../../../../lib/interfaces/job-options.interface.js';
+import type { AddableCronJob } from '../../../../lib/api/interfaces/job-options.interface.js';
+import type { Clock } from '../../../../lib/util/time/clock.js';
 
 export interface SimulatedCronJobInit {
   readonly clock: Clock;

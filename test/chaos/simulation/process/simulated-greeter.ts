@@ -1,8 +1,8 @@
-import type { ServerChange } from '../../../../lib/engine/store/server-change.interface.js';
-import type { Clock } from '../../../../lib/engine/time/clock.js';
-import { ServerHistory, type ChangeContext } from '../../../../lib/stores/redis/server-history.js';
-import type { ScriptArgs } from '../../../../lib/stores/scripts/define-script.js';
-import { decodeGreet, GREET } from '../../../../lib/stores/scripts/greet.script.js';
+import type { ServerChange } from '../../../../lib/locks/engine/store/server-change.interface.js';
+import { ServerHistory, type ChangeContext } from '../../../../lib/locks/stores/redis/server-history.js';
+import type { ScriptArgs } from '../../../../lib/locks/stores/scripts/define-script.js';
+import { decodeGreet, GREET } from '../../../../lib/locks/stores/scripts/greet.script.js';
+import type { Clock } from '../../../../lib/util/time/clock.js';
 import { GRACE_KEY, NEWS, type ScriptCall } from '../redis/simulated-redis.js';
 
 export interface GreeterInit extends Pick<ChangeContext, 'send'> {

@@ -1,7 +1,7 @@
-import type { WakeListener } from '../../../../lib/engine/store/lock-store.interface.js';
+import type { WakeListener } from '../../../../lib/locks/engine/store/lock-store.interface.js';
+import type { Message, SimulatedRedis } from '../redis/simulated-redis.js';
 import { Pipe } from './pipe.js';
 import type { LinkInit } from './simulated-link.js';
-import type { Message, SimulatedRedis } from '../redis/simulated-redis.js';
 
 const RETRY_MS = 50;
 const RETRY_CAP_MS = 2_000;

@@ -1,5 +1,5 @@
-import { permitsPrefixOf } from '../../../../lib/engine/store/permits.js';
-import type { Clock, Timer } from '../../../../lib/engine/time/clock.js';
+import { permitsPrefixOf } from '../../../../lib/locks/engine/store/permits.js';
+import type { Clock, Timer } from '../../../../lib/util/time/clock.js';
 import type { FakeClock } from '../../../support/fake-clock.js';
 
 /** How late a Node timer may fire. */

@@ -1,7 +1,7 @@
-import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
-import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
-import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
-import { DEFAULT_TTL_MS } from '../../../../lib/redis-lock.constants.js';
+import { DEFAULT_TTL_MS } from '../../../../lib/api/constants.js';
+import { RedisLockError } from '../../../../lib/api/errors/redis-lock.error.js';
+import type { AcquireOptions } from '../../../../lib/locks/engine/lock-engine.js';
+import { DEFAULT_OPTIONS } from '../../../../lib/locks/options/lock-options.js';
 import { BaseCaller, type BaseCallerInit } from '../callers/base-caller.js';
 import { KEYS } from '../callers/caller.js';
 import type { SimulatedLink } from '../process/simulated-link.js';

@@ -1,4 +1,4 @@
-import { LockNotAcquiredError } from '../../../../lib/errors/lock-not-acquired.error.js';
+import { LockNotAcquiredError } from '../../../../lib/api/errors/lock-not-acquired.error.js';
 import { TOLERANCE_MS, type Waiting, type WatchInit } from '../watchers/watched.js';
 import { isQuiet, type QuorumWeather } from './quorum-weather.js';
 import type { SimulatedNode } from './simulated-node.js';

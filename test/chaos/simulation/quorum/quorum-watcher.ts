@@ -1,10 +1,10 @@
-import type { LockLostError, LockLostReason } from '../../../../lib/errors/lock-lost.error.js';
-import { RESERVED } from '../../../../lib/stores/scripts/lock-format.js';
-import type { App } from '../world/base-world.js';
+import type { LockLostError, LockLostReason } from '../../../../lib/api/errors/lock-lost.error.js';
+import { RESERVED } from '../../../../lib/locks/stores/scripts/lock-format.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
-import { overdueBy, States, TOLERANCE_MS, type Call, type Holding, type Waiting } from '../watchers/watched.js';
-import { isLinkReliable } from '../world/weather.js';
 import { name, BaseWatcher, type BaseWatcherInit } from '../watchers/base-watcher.js';
+import { overdueBy, States, TOLERANCE_MS, type Call, type Holding, type Waiting } from '../watchers/watched.js';
+import type { App } from '../world/base-world.js';
+import { isLinkReliable } from '../world/weather.js';
 import { QuorumRefusalWatch } from './quorum-refusal-watch.js';
 import { isMild, isQuiet, type QuorumWeather } from './quorum-weather.js';
 import type { SimulatedNode } from './simulated-node.js';

@@ -1,7 +1,7 @@
-import { TRIAL_RENEWAL } from '../../../../lib/stores/quorum/quarantine.js';
-import { keysOf, markerOf } from '../../../../lib/stores/redis/redis-keys.js';
-import { NO_NODE_ID } from '../../../../lib/stores/scripts/quorum.lua.js';
-import { encodeRenew, RENEW } from '../../../../lib/stores/scripts/renew.script.js';
+import { TRIAL_RENEWAL } from '../../../../lib/locks/stores/quorum/quarantine.js';
+import { keysOf, markerOf } from '../../../../lib/locks/stores/redis/redis-keys.js';
+import { NO_NODE_ID } from '../../../../lib/locks/stores/scripts/quorum.lua.js';
+import { encodeRenew, RENEW } from '../../../../lib/locks/stores/scripts/renew.script.js';
 import { SPACE } from '../redis/simulated-redis.js';
 import type { Participant } from '../world/base-world.js';
 import type { NodeFaultsInit } from './node-faults.js';

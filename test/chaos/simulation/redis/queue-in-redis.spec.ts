@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { keysOf, markerOf } from '../../../../lib/stores/redis/redis-keys.js';
-import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
-import { ACQUIRE_OR_QUEUE } from '../../../../lib/stores/scripts/acquire-or-queue.script.js';
-import type { LockScript } from '../../../../lib/stores/scripts/define-script.js';
-import { FORCE_RELEASE } from '../../../../lib/stores/scripts/force-release.script.js';
-import { encodeLeaveQueue, encodeRelease, RELEASE } from '../../../../lib/stores/scripts/release.script.js';
-import { RENEW, RENEW_QUANTUM } from '../../../../lib/stores/scripts/renew.script.js';
-import { SILENT_MS } from '../../../../lib/stores/scripts/lock-format.js';
-import { CLUSTER_INBOX } from '../../../../lib/stores/scripts/queue.lua.js';
+import { keysOf, markerOf } from '../../../../lib/locks/stores/redis/redis-keys.js';
+import { ACQUIRE_OR_QUEUE } from '../../../../lib/locks/stores/scripts/acquire-or-queue.script.js';
+import type { LockScript } from '../../../../lib/locks/stores/scripts/define-script.js';
+import { FORCE_RELEASE } from '../../../../lib/locks/stores/scripts/force-release.script.js';
+import { IDENTIFY } from '../../../../lib/locks/stores/scripts/identify.script.js';
+import { SILENT_MS } from '../../../../lib/locks/stores/scripts/lock-format.js';
+import { CLUSTER_INBOX } from '../../../../lib/locks/stores/scripts/queue.lua.js';
+import { encodeLeaveQueue, encodeRelease, RELEASE } from '../../../../lib/locks/stores/scripts/release.script.js';
+import { RENEW, RENEW_QUANTUM } from '../../../../lib/locks/stores/scripts/renew.script.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 import { NEWS, SimulatedRedis, SPACE } from './simulated-redis.js';
 

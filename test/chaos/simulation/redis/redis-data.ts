@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { StoreFailure } from '../../../../lib/engine/store/lock-store.interface.js';
+import { StoreFailure } from '../../../../lib/locks/engine/store/lock-store.interface.js';
 
 type Fields = Map<string, string>;
 

@@ -1,5 +1,5 @@
 // Simulated servers and Sentinels. Only their replies are modeled: there is no data, and there are no elections.
-import { parseAddress } from '../../../../lib/stores/connection/address.js';
+import { parseAddress } from '../../../../lib/locks/stores/connection/address.js';
 import { Host, refusal, type Client } from './network.js';
 
 export const MASTER_NAME = 'main';

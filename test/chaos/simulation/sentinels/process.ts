@@ -1,9 +1,9 @@
 import type { Redis } from 'ioredis';
-import { formatAddress, parseAddress, type Address } from '../../../../lib/stores/connection/address.js';
-import { Connection } from '../../../../lib/stores/connection/connection.js';
-import { runCommand } from '../../../../lib/stores/connection/script-command.js';
-import { SentinelResolver } from '../../../../lib/stores/connection/sentinel-resolver.js';
-import type { CreateClient } from '../../../../lib/stores/connection/session.js';
+import { formatAddress, parseAddress, type Address } from '../../../../lib/locks/stores/connection/address.js';
+import { Connection } from '../../../../lib/locks/stores/connection/connection.js';
+import { runCommand } from '../../../../lib/locks/stores/connection/script-command.js';
+import { SentinelResolver } from '../../../../lib/locks/stores/connection/sentinel-resolver.js';
+import type { CreateClient } from '../../../../lib/locks/stores/connection/session.js';
 import { MASTER_NAME, type Server } from './hosts.js';
 import { Client } from './network.js';
 import type { World } from './world.js';

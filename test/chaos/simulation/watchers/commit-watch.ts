@@ -1,7 +1,7 @@
-import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
-import type { HeldLock } from '../../../../lib/engine/lock/held-lock.js';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
-import { LockLostError } from '../../../../lib/errors/lock-lost.error.js';
+import { LockLostError } from '../../../../lib/api/errors/lock-lost.error.js';
+import type { HeldLock } from '../../../../lib/locks/engine/holder/held-lock.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import type { AcquireOptions } from '../../../../lib/locks/engine/lock-engine.js';
 import type { SimulatedTransaction } from '../callers/simulated-transaction.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { Invariant } from './watched.js';

@@ -1,7 +1,7 @@
-import type { HeldLock } from '../../../../lib/engine/lock/held-lock.js';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
-import type { LockStore } from '../../../../lib/engine/store/lock-store.interface.js';
-import { LockNotAcquiredError } from '../../../../lib/errors/lock-not-acquired.error.js';
+import { LockNotAcquiredError } from '../../../../lib/api/errors/lock-not-acquired.error.js';
+import type { HeldLock } from '../../../../lib/locks/engine/holder/held-lock.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import type { LockStore } from '../../../../lib/locks/engine/store/lock-store.interface.js';
 import type { SimulatedTransaction } from '../callers/simulated-transaction.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { Log } from '../trace.js';

@@ -1,10 +1,10 @@
-import { COMMAND_TIMEOUT_MS } from '../../../../lib/redis-lock.constants.js';
-import { hasRoom, permitsOf } from '../../../../lib/engine/store/permits.js';
-import { RESERVATION_MS } from '../../../../lib/stores/scripts/lock-format.js';
-import type { HandOffWatch } from './hand-off-watch.js';
+import { COMMAND_TIMEOUT_MS } from '../../../../lib/api/constants.js';
+import { hasRoom, permitsOf } from '../../../../lib/locks/engine/store/permits.js';
+import { RESERVATION_MS } from '../../../../lib/locks/stores/scripts/lock-format.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
-import { overdueBy, States, TOLERANCE_MS, type Holding, type Waiting, type WatchInit } from './watched.js';
 import { isCalm, isLinkReliable } from '../world/weather.js';
+import type { HandOffWatch } from './hand-off-watch.js';
+import { overdueBy, States, TOLERANCE_MS, type Holding, type Waiting, type WatchInit } from './watched.js';
 
 /** How long a waiting process may sleep between attempts, including a margin for late timers and slow clocks. */
 const MAX_SLEEP_MS = 2_000;

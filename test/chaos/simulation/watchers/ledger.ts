@@ -1,4 +1,4 @@
-import { permitsOf } from '../../../../lib/engine/store/permits.js';
+import { permitsOf } from '../../../../lib/locks/engine/store/permits.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import { ServerRun, type Arrival } from './server-run.js';
 

@@ -1,5 +1,5 @@
-import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import type { AcquireOptions } from '../../../../lib/locks/engine/lock-engine.js';
 import type { SimulatedTransaction } from '../callers/simulated-transaction.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 

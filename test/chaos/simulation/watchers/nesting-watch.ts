@@ -1,8 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
-import { EXCLUSIVE, hasRoom, READERS } from '../../../../lib/engine/store/permits.js';
-import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
-import { COMMAND_TIMEOUT_MS } from '../../../../lib/redis-lock.constants.js';
+import { COMMAND_TIMEOUT_MS } from '../../../../lib/api/constants.js';
+import { RedisLockError } from '../../../../lib/api/errors/redis-lock.error.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import { EXCLUSIVE, hasRoom, READERS } from '../../../../lib/locks/engine/store/permits.js';
 import type { SimulatedTransaction } from '../callers/simulated-transaction.js';
 import type { SimulatedRedis } from '../redis/simulated-redis.js';
 import type { Log } from '../trace.js';

@@ -1,5 +1,5 @@
-import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
-import type { LockLostError } from '../../../../lib/errors/lock-lost.error.js';
+import { LockBackendError } from '../../../../lib/api/errors/lock-backend.error.js';
+import type { LockLostError } from '../../../../lib/api/errors/lock-lost.error.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import { maxLatency } from '../world/weather.js';
 import { name } from './base-watcher.js';

@@ -1,11 +1,11 @@
-import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
-import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
-import { hasRoom, permitsOf } from '../../../../lib/engine/store/permits.js';
-import { DEFAULT_BACKEND_WAIT_MS } from '../../../../lib/redis-lock.constants.js';
-import { CLUSTER_INBOX } from '../../../../lib/stores/scripts/queue.lua.js';
+import { DEFAULT_BACKEND_WAIT_MS } from '../../../../lib/api/constants.js';
+import { LockBackendError } from '../../../../lib/api/errors/lock-backend.error.js';
+import { RedisLockError } from '../../../../lib/api/errors/redis-lock.error.js';
+import { hasRoom, permitsOf } from '../../../../lib/locks/engine/store/permits.js';
+import { CLUSTER_INBOX } from '../../../../lib/locks/stores/scripts/queue.lua.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
-import { TOLERANCE_MS, type Waiting, type WatchInit } from './watched.js';
 import { isCalm, maxLatency } from '../world/weather.js';
+import { TOLERANCE_MS, type Waiting, type WatchInit } from './watched.js';
 
 /** The error codes for a lock that is taken, or whose queue is full. */
 const NO_ROOM = new Set(['LOCK_NOT_ACQUIRED', 'LOCK_QUEUE_FULL']);

@@ -1,7 +1,7 @@
-import type { HeldLock } from '../../../../lib/engine/lock/held-lock.js';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
-import { EXCLUSIVE } from '../../../../lib/engine/store/permits.js';
-import { RedisLockOptionsError } from '../../../../lib/errors/redis-lock-options.error.js';
+import { RedisLockOptionsError } from '../../../../lib/api/errors/redis-lock-options.error.js';
+import type { HeldLock } from '../../../../lib/locks/engine/holder/held-lock.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import { EXCLUSIVE } from '../../../../lib/locks/engine/store/permits.js';
 import type { SimulatedTransaction } from '../callers/simulated-transaction.js';
 import type { BaseWatcher } from './base-watcher.js';
 import type { NestedCall } from './nested-call.js';

@@ -1,5 +1,5 @@
-import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
-import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
+import type { LockHandle } from '../../../../lib/locks/engine/holder/lock-handle.js';
+import type { AcquireOptions } from '../../../../lib/locks/engine/lock-engine.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { SimulatedRedis } from '../redis/simulated-redis.js';
 import type { Weather } from '../world/weather.js';

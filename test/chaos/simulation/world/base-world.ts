@@ -1,22 +1,22 @@
-import { LockEngine, type EngineInit } from '../../../../lib/engine/lock-engine.js';
-import type { LockStore } from '../../../../lib/engine/store/lock-store.interface.js';
-import { QUEUE_MS } from '../../../../lib/stores/scripts/lock-format.js';
+import { LockEngine, type EngineInit } from '../../../../lib/locks/engine/lock-engine.js';
+import type { LockStore } from '../../../../lib/locks/engine/store/lock-store.interface.js';
+import { QUEUE_MS } from '../../../../lib/locks/stores/scripts/lock-format.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 import { randomFrom } from '../../../support/random.mjs';
+import type { BaseCallerInit } from '../callers/base-caller.js';
 import { KEYS, LONGEST_EXTENSION } from '../callers/caller.js';
 import type { Candidate } from '../callers/candidate.js';
-import type { BaseCallerInit } from '../callers/base-caller.js';
 import { SteadyCaller, type SteadyCallerInit } from '../callers/steady-caller.js';
 import { TransactionCaller } from '../callers/transaction-caller.js';
 import type { SimulatedLink } from '../process/simulated-link.js';
 import { SimulatedProcess } from '../process/simulated-process.js';
 import type { Log } from '../trace.js';
+import type { BaseWatcher } from '../watchers/base-watcher.js';
 import { CommitWatch } from '../watchers/commit-watch.js';
 import { DeadlockWatch } from '../watchers/deadlock-watch.js';
 import type { Invariant, Violation } from '../watchers/watched.js';
 import type { Weather } from './weather.js';
 import { CALM } from './weathers.js';
-import type { BaseWatcher } from '../watchers/base-watcher.js';
 
 export const PROCESSES = 3;
 const STORM_MS = 4_000;

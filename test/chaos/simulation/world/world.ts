@@ -1,9 +1,7 @@
-import type { QuantumOptions } from '../../../../lib/engine/lease/lease.interface.js';
-import { QUANTUM_HANDOVERS, QUANTUM_MS } from '../../../../lib/redis-lock.constants.js';
-import { CLUSTER_INBOX } from '../../../../lib/stores/scripts/queue.lua.js';
+import { QUANTUM_HANDOVERS, QUANTUM_MS } from '../../../../lib/api/constants.js';
+import type { QuantumOptions } from '../../../../lib/locks/engine/lease/lease.interface.js';
+import { CLUSTER_INBOX } from '../../../../lib/locks/stores/scripts/queue.lua.js';
 import type { FakeClock } from '../../../support/fake-clock.js';
-import { BaseWorld, PROCESSES, type App, type CallerGroup, type Participant } from './base-world.js';
-import { Faults } from './faults.js';
 import { Caller, KEYS } from '../callers/caller.js';
 import { Candidate, watchCandidates } from '../callers/candidate.js';
 import { ForeignProgram } from '../callers/foreign-program.js';
@@ -12,14 +10,16 @@ import { NESTING_KEYS, NestingCaller, type NestingCallerInit } from '../callers/
 import { ALONE, drawPermits, type Sharing } from '../callers/sharing.js';
 import { SIMULATED_FINDER } from '../callers/simulated-finder.js';
 import { TRANSACTION_KEYS } from '../callers/transaction-caller.js';
-import { otherSpellingsOf } from '../watchers/nested-call.js';
-import { NestingWatch } from '../watchers/nesting-watch.js';
-import { ReplacementWatcher } from '../watchers/replacement-watcher.js';
 import { SimulatedLink } from '../process/simulated-link.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import { SimulatedRedis } from '../redis/simulated-redis.js';
 import type { Log } from '../trace.js';
+import { otherSpellingsOf } from '../watchers/nested-call.js';
+import { NestingWatch } from '../watchers/nesting-watch.js';
+import { ReplacementWatcher } from '../watchers/replacement-watcher.js';
 import { Watcher } from '../watchers/watcher.js';
+import { BaseWorld, PROCESSES, type App, type CallerGroup, type Participant } from './base-world.js';
+import { Faults } from './faults.js';
 import { areWakeUpsReliable, isCalm, type Weather } from './weather.js';
 import { weatherOf } from './weathers.js';
 

@@ -1,10 +1,10 @@
 // Jobs, ticks and records for the tables of the pure functions.
-import type { JobRun } from '../../../../lib/interfaces/job.interface.js';
+import type { JobRun } from '../../../../lib/api/interfaces/job.interface.js';
 import type { Job, KnownSchedule, Schedule, Tick } from '../../../../lib/jobs/core/rules/job.js';
 import { idOf, type Ending, type JobRecord } from '../../../../lib/jobs/core/rules/record-format.js';
 import type { RecordView } from '../../../../lib/jobs/core/rules/record-view.js';
-import { IntervalTicks } from '../../../../lib/on-one-replica/ticks/timer-ticks.js';
-import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
+import { DEFAULT_OPTIONS } from '../../../../lib/locks/options/lock-options.js';
+import { IntervalTicks } from '../../../../lib/nest/on-one-replica/ticks/timer-ticks.js';
 
 export const MINUTE = 60_000;
 export const HOUR = 60 * MINUTE;

@@ -2,8 +2,8 @@ import { expect, it, jest } from '@jest/globals';
 import { RecordKeeper } from '../../../../../lib/jobs/core/state/record-keeper.js';
 import type { JobReporter } from '../../../../../lib/jobs/core/state/reporter.js';
 import { StoredRecords } from '../../../../../lib/jobs/core/state/stored-records.js';
-import { MemoryServer } from '../../../../../lib/stores/memory/memory-server.js';
-import { MemoryStore } from '../../../../../lib/stores/memory/memory-store.js';
+import { MemoryServer } from '../../../../../lib/locks/stores/memory/memory-server.js';
+import { MemoryStore } from '../../../../../lib/locks/stores/memory/memory-store.js';
 import { testEngine } from '../../../../support/test-engine.js';
 import { afterRun, jobWith, T } from '../sample-records.js';
 

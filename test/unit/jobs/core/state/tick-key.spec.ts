@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { claimTick } from '../../../../../lib/jobs/core/state/tick-key.js';
-import { DEFAULT_OPTIONS } from '../../../../../lib/options/lock-options.js';
+import { DEFAULT_OPTIONS } from '../../../../../lib/locks/options/lock-options.js';
 import { twoProcesses } from '../../../../support/test-engine.js';
 import { jobWith, MINUTE, tickAt } from '../sample-records.js';
 
