@@ -21,8 +21,9 @@ const TIMEOUT_CHECK_INTERVAL_MS = 50;
 const HOLDER_CHECK_INTERVAL_MS = 1_000;
 
 /**
- * Ends the locks of an engine, without losing work that can finish within the grace period. A key stays taken for as long
- * as its holder runs, until `close()`. The steps follow the shutdown of the app, and any but the last may be skipped:
+ * Ends the locks of an engine, without losing work that can finish within the *grace period*, the time that the
+ * shutdown allows for it. A key stays taken for as long as its holder runs, until `close()`. The steps follow the
+ * shutdown of the app, and any but the last may be skipped:
  *
  * | Step                    | The app…              | Effect                                                    |
  * |-------------------------|-----------------------|-----------------------------------------------------------|
@@ -33,8 +34,8 @@ const HOLDER_CHECK_INTERVAL_MS = 1_000;
  * | `close()`               | closes its connection | rejects all callers, and revokes the locks still held     |
  *
  * The steps share one grace period. Only the time that they spend waiting counts against it, so callers lose no time if
- * other parts of the app are slow to close. A caller may get its turn at the very end of that period. So each holder has
- * a period of its own before it is interrupted, and the steps spend up to a second period on such holders.
+ * other parts of the app are slow to close. A caller may get its turn at the very end of that period. So each holder
+ * has a period of its own before it is interrupted, and the steps spend up to a second period on such holders.
  */
 export class Shutdown {
   #isDraining = false;
@@ -112,8 +113,8 @@ export class Shutdown {
   }
 
   /**
-   * Resolves when no caller holds a lock or waits for one, or when the grace period is used up. Until then, callers still
-   * get the locks that they need to finish.
+   * Resolves when no caller holds a lock or waits for one, or when the grace period is used up. Until then, callers
+   * still get the locks that they need to finish.
    */
   drainAllCallers(): Promise<void> {
     return this.awaitWork(this.registry.whenIdle());
@@ -161,7 +162,7 @@ export class Shutdown {
     const batches = this.context.store.beginExit?.();
     if (batches === undefined) return [];
 
-    // Leave the queues before releasing. Otherwise Redis would grant the released keys to this exiting process.
+    // Leave the queues before releasing. Otherwise Redis would hand the released keys to this exiting process.
     for (const coordinator of this.registry.active) coordinator.abandon();
 
     // Release keys with a `minHold` last. On a quorum, such a release may need a round trip, and delay those after it.
@@ -172,7 +173,9 @@ export class Shutdown {
     return batches;
   }
 
-  /** Rejects requests and listeners that have waited too long during the shutdown. Repeats on a timer until `close()`. */
+  /**
+   * Rejects requests and listeners that have waited too long during the shutdown. Repeats on a timer until `close()`.
+   */
   #rejectOverdueWaiters(drainingSince: number): void {
     const { clock } = this.context;
     const now = steadyNow(clock);
@@ -270,8 +273,8 @@ export class Shutdown {
 }
 
 /**
- * Resolves with whether `work` has settled within `ms`. Unlike `withTimeout()`, this includes event-loop stalls, because
- * the process may be killed when its grace period ends in real time.
+ * Resolves with whether `work` has settled within `ms`. Unlike `withTimeout()`, this includes event-loop stalls,
+ * because the process may be killed when its grace period ends in real time.
  */
 async function settlesWithin(clock: Clock, ms: number, work: Promise<unknown>): Promise<boolean> {
   // With no time left, do not set a timer. Under a test's fake timers, even a timer of 0 ms might never fire.

@@ -167,7 +167,7 @@ export class Calls {
     );
   }
 
-  /** Returns one lock that stands for `lock`, and also holds `added`. It replaces both handles. */
+  /** Returns one lock that acts as `lock`, and also holds `added`. It replaces both handles. */
   addSpellings(lock: LockHandle, added: LockHandle): LockHandle {
     const { keys, acquiredAt, releaseMode } = lock;
     const waitedMs = lock.waitedMs + added.waitedMs;

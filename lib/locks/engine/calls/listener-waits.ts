@@ -36,7 +36,7 @@ export interface Admission {
  *
  * - A listener waits for a key that its caller holds, or that its caller's transaction keeps. If the caller awaits the
  *   listener, neither can go on. Nothing shows whether it does, so the listener is refused after `DEFAULT_WAIT_MS`.
- * - Other locks and open transactions can close such a circle too, even across processes. Those waits are usually
+ * - Other locks and open transactions can cause such a deadlock too, even across processes. Those waits are usually
  *   harmless, so they only end after `DEADLOCK_MS`.
  * - Beyond `MAX_WAITING_LISTENERS`, a listener gets the ordinary `wait`.
  * - Each listener keeps its event in memory. While memory is scarce, a new one only tries once, whatever its `wait`.

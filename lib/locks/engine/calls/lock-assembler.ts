@@ -19,7 +19,7 @@ import type { DeadlockDetector, KeyWait } from './transactions/deadlock-detector
 import type { FollowedCall, TransactionKeeper } from './transactions/transaction-keeper.js';
 
 /**
- * Cancels a call's wait once its own transaction keeps one of its keys, so that the call can borrow that key instead.
+ * Cancels a call's wait once its own transaction keeps one of its keys, so that the call can use the kept key instead.
  * This error never reaches the caller.
  */
 const KEPT = new Error('A transaction of this call keeps the key.');
@@ -43,21 +43,24 @@ class Deadlocked extends Error {
   }
 }
 
-/** A call that needs more than its own keys from the store: it has other spellings or transactions, or borrows keys. */
+/**
+ * A call that needs more than its own keys from the store: it has other spellings or transactions, or uses keys that
+ * its outer calls hold.
+ */
 export interface AssemblyRequest extends FollowedCall {
   /** The keys as the caller wrote them. */
   readonly keys: Keys;
   /** Each spelling of those keys, from the canonical to the written one. */
   readonly spellings: readonly Keys[];
   readonly options: AcquireOptions;
-  /** The locks of the caller's outer calls, the innermost first. It may borrow from them. */
+  /** The locks of the caller's outer calls, the innermost first. The call may use the keys that they hold. */
   readonly outer: readonly LockHandle[];
 }
 
-/** A claim that a call may borrow. */
+/** A key that a call may use without acquiring it, because an outer call or a transaction holds it. */
 interface Offer {
   readonly lender: Claim;
-  /** The claims of the call's outer calls on that key. */
+  /** Each outer call's right to use that key. */
   readonly outer: readonly Claim[];
 }
 
@@ -67,10 +70,12 @@ interface Parts {
 }
 
 /**
- * Puts a call's lock together, if the store alone cannot grant it. Two rules decide what it consists of:
+ * Puts a call's lock together, if acquiring its keys from the store is not enough. Two rules decide what the lock
+ * consists of:
  *
  * - A call needs its keys in each of their spellings.
- * - A key that the caller's outer calls or transactions hold is borrowed, because waiting for it would never end.
+ * - A key that the caller's outer calls or transactions hold is *borrowed*: the call uses it without acquiring it.
+ *   Waiting for such a key would never end.
  */
 export class LockAssembler {
   constructor(
@@ -101,8 +106,8 @@ export class LockAssembler {
   }
 
   /**
-   * Like `#tryGetParts()`, but also stops waiting once the call can borrow a key from one of its transactions, or if it
-   * is the victim of a deadlock.
+   * Like `#tryGetParts()`, but also stops waiting once the call can use a key that one of its transactions keeps, or if
+   * the call is the victim of a deadlock.
    */
   async #tryWithTransactions(request: AssemblyRequest, limit: WaitLimit): Promise<Parts | undefined> {
     const transactions = lendingTransactionsOf(request);
@@ -132,7 +137,7 @@ export class LockAssembler {
     }
   }
 
-  /** Finds the innermost claim on the key that can be borrowed. */
+  /** Finds the innermost outer call or transaction that holds the key and can lend it to this call. */
   #findOffer(key: string, request: AssemblyRequest, transactions: CallTransactions): Offer | undefined {
     const { permits, target } = request.options;
     const outer = request.outer.flatMap((lock) => lock.claimOn(key) ?? []);
@@ -206,9 +211,9 @@ export class LockAssembler {
 }
 
 /**
- * Returns the transactions from which the call may borrow keys. A listener, or other work that nobody awaits, inherits
- * the transaction in which it was started, but usually writes outside it. So it has to wait for the commit, and only
- * borrows from a transaction that was passed to it explicitly.
+ * Returns the transactions whose kept keys the call may use. A listener, or other work that nobody awaits, inherits the
+ * transaction in which it was started, but usually writes outside it. So such work has to wait for the commit, unless
+ * the transaction was passed to it explicitly.
  */
 function lendingTransactionsOf({ transactions, options }: AssemblyRequest): CallTransactions {
   return isDetached(options) ? transactions.givenOnly : transactions;
@@ -226,12 +231,12 @@ async function waitForTurn(claims: readonly Claim[], limit: WaitLimit): Promise<
 }
 
 /**
- * For locks that only a transaction was still keeping: gives the borrowing call its own time limits and a new fencing
- * token, as if it had just acquired them.
+ * For locks that only a transaction was still keeping: gives the call that now uses them its own time limits and a new
+ * fencing token, as if it had just acquired the locks.
  */
 async function resume(claims: readonly Claim[], options: AcquireOptions): Promise<void> {
-  // Only exclusive claims set limits. The limits apply to the whole lock, so they could end it for another call that
-  // shares it.
+  // Only a call that uses a key exclusively sets limits. The limits apply to the whole lock, so they could end it for
+  // another call that shares it.
   const alone = claims.filter(({ permits }) => permits === EXCLUSIVE).map(({ lock }) => lock);
   await HeldLock.setLimits(alone, options);
 

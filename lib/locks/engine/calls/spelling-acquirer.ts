@@ -18,8 +18,8 @@ const MIN_RETURN_INTERVAL_MS = HOLD_AND_WAIT_MS / 2;
  * Acquires the spellings of a call's keys, one group after the other. Callers wait for the canonical group, so they
  * keep their order however they spell a key. The wait for a later group is short, and can end in two ways:
  *
- * - The group is held. Its holder may need the canonical one to finish, as the bearer of a ticket does. So the call
- *   releases what it has, waits for that group alone, and then tries the others once.
+ * - The group is held. Its holder may need the canonical group to finish, as a caller with a hand-off ticket does. So
+ *   the call releases what it has, waits for that group alone, and then tries the others once.
  * - Redis fails. The call releases what it has, and returns to the front of the canonical queue. It waits there, where
  *   it has no lease that the outage could end.
  *

@@ -27,7 +27,7 @@ export interface Transaction {
 /**
  * A step by which the app has opened a transaction without a callback. All code that follows that step inherits it.
  * That includes *siblings*: if a function takes the step before its first `await`, its caller's other work inherits the
- * start too, although that work is not in the transaction.
+ * step too, although that work is not in the transaction.
  */
 export interface TransactionStart {
   readonly transaction: Transaction;
@@ -39,7 +39,7 @@ export interface TransactionFinder {
   readonly hasLibraries: boolean;
   /** The open transactions that the running code is certainly in. Never throws. */
   around(): readonly Transaction[] | undefined;
-  /** The starts of open transactions that the running code has inherited, the oldest first. Never throws. */
+  /** The open transactions that the running code has inherited from earlier code, the oldest first. Never throws. */
   starts(): readonly TransactionStart[] | undefined;
   /**
    * The open transaction of the library's object that the app has passed as the `transaction` option.

@@ -7,8 +7,9 @@ import type { WaitLimit } from './wait-limit.js';
 let lastSerial = 0;
 
 /**
- * One call's right to use a held key. The call may lend the key to inner calls, which take turns, and which may lend it
- * in turn. So the claims on a key form a tree.
+ * A *claim* is one call's right to use a held key. Inner calls may *borrow* the key, which means that they use it
+ * without acquiring it. They take turns, and may lend the key to their own inner calls. So the claims on a key form a
+ * tree.
  *
  * | State      | Meaning                                                    | Next                 |
  * |------------|------------------------------------------------------------|----------------------|
@@ -18,8 +19,8 @@ let lastSerial = 0;
  * | `returned` | the call has released its lock                             | `kept`               |
  * | `kept`     | a transaction has taken the claim over from its last user  |                      |
  *
- * A claim *ends* when its own call, its inner calls and its transactions have all left. Only then does the next call get
- * its turn, so an inner call that nobody awaits is still alone.
+ * A claim *ends* when its own call, its inner calls and its transactions have all left. Only then does the next call
+ * get its turn, so an inner call that nobody awaits is still alone.
  *
  * A call that borrows what its transaction keeps is not an inner call of its lender, which may therefore end first. The
  * borrower then has its turn in the lender's place.

@@ -15,7 +15,7 @@ const LOST_OUTCOMES = ['stolen', 'expired'] as const;
 /**
  * Joins locks into one, which then owns their handles. Its fencing token is the greatest of theirs.
  *
- * @param parts - borrowed parts come first, and the key as the caller wrote it comes last.
+ * @param parts - parts from outer calls or transactions come first, and the key as the caller wrote it comes last.
  * @param keys - the keys as the caller wrote them.
  */
 export function join(parts: readonly LockHandle[], keys: readonly string[], options: HandleOptions): LockHandle {
@@ -28,8 +28,9 @@ export function join(parts: readonly LockHandle[], keys: readonly string[], opti
 }
 
 /**
- * Several locks that one call uses as one: its keys, their other spellings, and what it has borrowed. It is held while
- * all its parts are. It has one handle, because inner calls borrow from the parts.
+ * Several locks that one call uses as one: its keys, their other spellings, and the keys that it has borrowed from
+ * outer calls or transactions. The joined lock is held while all its parts are. It has one handle, because inner calls
+ * share the parts and not the whole.
  *
  * | State   | Meaning                                                                 | Next            |
  * |---------|-------------------------------------------------------------------------|-----------------|
@@ -158,8 +159,8 @@ class JoinedLock implements LockState, LockWatcher {
     for (const claim of this.claims) claim.abandon();
 
     for (const part of others) {
-      // A borrowed key is not marked as lost if its lender still uses it, and has acquired it separately from the lost
-      // key. It just goes back to that lender.
+      // A key may be borrowed from another call that still uses it, and that acquired it separately from the lost key.
+      // Such a key is not marked as lost, and just goes back to that call.
       const ending = part.claims.filter(
         ({ lender, lock }) => lender === undefined || !lock.isShared || lock.acquiredTogether === lost.acquiredTogether,
       );
@@ -172,8 +173,8 @@ class JoinedLock implements LockState, LockWatcher {
   }
 
   /**
-   * Stops watching the borrowed keys. Their lender may live much longer, and its list of watchers would keep this lock
-   * in memory.
+   * Stops watching the keys borrowed from other locks. Such a lock may live much longer, and its list of watchers would
+   * keep this lock in memory.
    */
   #unwatchLent(): void {
     for (const lock of this.locks) {

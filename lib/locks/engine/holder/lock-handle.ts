@@ -21,7 +21,7 @@ type Handles = 'addHandle' | 'watchForDrop' | 'onDropped';
 
 /** What a handle stands for: a `HeldLock`, or several that are joined. */
 export interface LockState extends Pick<HeldLock, Facts | Status | Actions | Handles> {
-  /** The claims of its parts, if it is joined. */
+  /** For a joined lock, the call's right to use each of its parts. */
   readonly claims?: readonly Claim[];
   claimOn?(key: string): Claim | undefined;
 }
@@ -72,7 +72,7 @@ export class LockHandle implements Lock {
 
   /**
    * @param start - for a new lock, whether it was acquired or continued from a ticket. For a further handle on an
-   *   existing lock, that handle's claim.
+   *   existing lock, that handle's right to use the key.
    */
   constructor(
     lock: LockState,
@@ -99,7 +99,7 @@ export class LockHandle implements Lock {
 
   /**
    * Overrides the public `keys`, `waitedMs` and `acquiredAt`. They have to describe the caller's own call, even if its
-   * lock is borrowed or includes keys that it did not ask for.
+   * lock comes from an outer call or a transaction, or includes keys that it did not ask for.
    */
   describeAs({ keys, waitedMs, acquiredAt }: Acquisition): this {
     this.#acquisition = { keys: Object.isFrozen(keys) ? keys : Object.freeze([...keys]), waitedMs, acquiredAt };
@@ -111,7 +111,7 @@ export class LockHandle implements Lock {
     return this.#lock.locks;
   }
 
-  /** The claims on those locks, from which inner calls borrow. */
+  /** The call's rights to use those locks, which it can lend to inner calls. */
   get claims(): readonly Claim[] {
     if (this.#lock.claims !== undefined) return this.#lock.claims;
 

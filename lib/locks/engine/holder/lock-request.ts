@@ -103,7 +103,7 @@ export class TicketRequest extends LockRequest {
     if (outcome?.status === 'taken') return outcome;
 
     // The ticket has not continued the lock, so acquire it anew. Read the time again: the ticket's command may have
-    // waited for a grace period, and the new lease only begins with this command.
+    // waited out the grace period after a restart or a failover, and the new lease only begins with this command.
     const sentAt = this.context.clock.now();
     const fresh = await this.context.store.acquire({ key, value, ttl, tokens: 1 });
     return fresh.status === 'acquired' ? { ...fresh, sentAt: sentAt + (fresh.heldBackMs ?? 0) } : fresh;

@@ -18,10 +18,11 @@ interface TurnRequest extends ListLinks<TurnRequest> {
 }
 
 /**
- * Keeps calls of this process apart that borrow one key from the same lender. It sends no command.
+ * Makes calls of this process take turns when they share a key that one outer call or transaction holds. It sends no
+ * command.
  *
- * A call gets its turn at all of its keys at once, as soon as no running call excludes it. A waiting call blocks nobody,
- * because the call that it waits for may need another of its keys in order to finish.
+ * A call gets its turn at all of its keys at once, as soon as no running call excludes it. A waiting call blocks
+ * nobody, because the call that it waits for may need another of its keys in order to finish.
  */
 export class Turns {
   readonly #waiters = new IntrusiveList<TurnRequest>();
@@ -47,8 +48,8 @@ export class Turns {
   /**
    * Ends one call's turn.
    *
-   * @param inner - the turns of the calls that have borrowed from that call. Those that still run or wait move to this
-   *   object. If any still runs, the ending turn must have been exclusive.
+   * @param inner - the turns of the calls to which that call has lent the key. Those that still run or wait move to
+   *   this object. If any still runs, the ending turn must have been exclusive.
    */
   end(inner?: Turns): void {
     const turns = this.#current;

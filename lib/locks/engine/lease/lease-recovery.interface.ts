@@ -7,8 +7,8 @@ export interface LeaseRecovery {
   readonly endedLeases: EndedLeaseListener;
 
   /**
-   * Milliseconds until the grace period of the key's server ends. Until then, no caller gets a lock there. Negative
-   * after its end, and if there was none.
+   * Milliseconds until the key's server ends its grace period after a restart or a failover. Until then, no caller gets
+   * a lock there. Negative after its end, and if there was none.
    */
   graceEndsIn(key: string): number;
 

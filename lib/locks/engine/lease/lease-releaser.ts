@@ -10,8 +10,8 @@ import type { HeldLease, LeaseCleanupTask, LeaseHolder } from './lease.interface
 import type { Lease } from './lease.js';
 
 /**
- * Ends leases in Redis: by a release, by a hand-off, or after a loss. It sends a release once. If a failure or a delayed
- * command may have left the value in the key, the `Cleaner` takes over.
+ * Ends leases in Redis: by a release, by a hand-off, or after a loss. It sends a release once. If a failure or a
+ * delayed command may have left the value in the key, the `Cleaner` takes over.
  */
 export class LeaseReleaser {
   readonly #inFlight = new WaitGroup();

@@ -165,7 +165,10 @@ export class Lease implements HeldLease {
     return hasHalfOfTtlLeft ? this.quantum.takeToken(now) : undefined;
   }
 
-  /** Requests the next quantum. Redis grants it unless another process waits, and renews the lease with it. */
+  /**
+   * Requests more fencing tokens and time for local hand-overs. Unless another process waits, Redis agrees and also
+   * renews the lease.
+   */
   requestNextQuantum(waiterCount: number): void {
     const renewal = this.#tracker.quantumRenewal(this.#context.clock.now());
 
@@ -374,7 +377,7 @@ export class Lease implements HeldLease {
     return this.#reclaiming?.then(renewAgain) ?? this.#markLostAfterReads(lossOf(outcome));
   }
 
-  /** @param outcome `undefined` if a request for the next quantum renewed the lease. The timer is then not reset. */
+  /** @param outcome `undefined` if `requestNextQuantum()` renewed the lease. The timer is then not reset. */
   #onRenewed(renewal: Renewal, outcome?: RenewOutcome): void {
     if (!this.#tracker.tryConfirm(renewal, outcome)) return;
 

@@ -4,8 +4,9 @@ import { READERS } from '../store/permits.js';
 import type { LeaseContext, LeaseInit, QuantumOptions } from './lease.interface.js';
 
 /**
- * The lowest estimate of how long the next process will keep a key: one quantum plus a round trip. On a release, Redis
- * reserves the key for a polling process if that process will poll again within the estimated time.
+ * The lowest estimate of how long the next process will keep a key: the time allowed for its local hand-overs, plus a
+ * round trip. On a release, Redis reserves the key for a polling process if that process will poll again within the
+ * estimated time.
  */
 export const NEXT_QUANTUM_MS = QUANTUM_MS + 10;
 
@@ -33,9 +34,9 @@ export function tokenCountFor({ handOvers }: QuantumOptions, waiterCount: number
 }
 
 /**
- * The budget of a lease for local hand-overs, as in lock cohorting: a range of fencing tokens, and a time limit. Each
- * holder takes one token. When either runs out, the process needs a new quantum from Redis, which refuses if another
- * process waits. That bounds how long one process can keep a hot key to itself.
+ * A *quantum* is a lease's budget for local hand-overs, as in lock cohorting: a range of fencing tokens, and a time
+ * limit. Each holder takes one token. When either runs out, the process needs a new quantum from Redis, which refuses
+ * if another process waits. That bounds how long one process can keep a hot key to itself.
  */
 export class Quantum {
   /** Whether another process waits for the key. Unless this is `'none'`, the key is released after this quantum. */
@@ -130,7 +131,8 @@ export class Quantum {
 
     // Readers all enter at once, so each one that waits needs a token.
     const tokens = 1 + (permits === READERS ? Math.max(quantum.handOvers, waiterCount) : quantum.handOvers);
-    // Redis refuses the quantum if another process will poll before it ends. Assume that it lasts as long as this one.
+    // Redis refuses the next quantum if another process will poll during it. Assume that the next quantum lasts as long
+    // as the current one.
     const lookaheadMs = Math.ceil(Math.max(quantum.ms, now - this.#lastRequestedAt));
 
     this.#lastRequestedAt = now;

@@ -128,7 +128,10 @@ export class RenewalTracker {
     return renewal;
   }
 
-  /** A request for the next quantum also renews the lease. Returns that renewal, with the last sequence number. */
+  /**
+   * A request for the next quantum (more fencing tokens and time for local hand-overs) also renews the lease. Returns
+   * that renewal, with the last sequence number.
+   */
   quantumRenewal(sentAt: number): Renewal {
     return { sequence: this.#lastSentSequence, sentAt, ttl: this.ttl, shortens: false };
   }

@@ -106,16 +106,16 @@ export class Acquirer {
     this.#pending.removeReplacedValue();
   }
 
-  /** Sends a direct attempt with the waiter's ticket or reservation. */
+  /** Sends a direct attempt with the waiter's hand-off ticket, or for a key that its multi-key call has reserved. */
   redeem(waiter: Waiter): void {
     this.#direct.send(waiter);
   }
 
   /**
-   * Ends the sleep, because the key may be free or granted to this process.
+   * Ends the sleep, because the key may be free, or Redis may have handed it to this process.
    *
-   * Even a granted key needs an attempt, because a grant only has a short lease. The attempt finds this process's value
-   * in the key, and extends the lease to the caller's full `ttl`.
+   * Even a key that Redis has handed over needs an attempt, because it only has a short lease. The attempt finds this
+   * process's value in the key, and extends the lease to the caller's full `ttl`.
    */
   wake(kind: WakeUpKind): void {
     const retry = (): void => {
@@ -291,8 +291,8 @@ export class Acquirer {
     const { wakeUps } = this.context;
     trace?.(this.key, `is held for another ${outcome.remaining} ms`);
 
-    // Assume that the holder's lease really ends at `until` if it was not renewed since the last attempt. Also assume
-    // so if a wake-up triggered this attempt, because Redis sends one when the holder shortens its lease.
+    // Assume that the holder's lease really ends at `until` if it was not renewed since the last attempt. Assume the
+    // same if a wake-up triggered this attempt, because Redis sends a wake-up when the holder shortens its lease.
     const until = now + outcome.remaining;
     const wasNotRenewed = until <= (this.waiters.reason.until ?? 0) + EXPIRY_TOLERANCE_MS;
     const isExpiryFinal = attempt.waiter.handOver !== 'asked' || wasNotRenewed;
@@ -330,8 +330,8 @@ export class Acquirer {
     trace?.(this.key, `could not be acquired: ${failure.message}`);
     if (failure.applied === 'unknown') this.#pending.markInDoubt();
 
-    // Grace periods have delayed this attempt for too long, but Redis works. Try again at once: each waiter has its own
-    // limit for such delays, and some may still have time left.
+    // Grace periods after restarts or failovers have delayed this attempt for too long, but Redis works. Try again at
+    // once: each waiter has its own limit for such delays, and some may still have time left.
     if (failure instanceof GracePeriodFailure && this.waiters.size > 0) {
       this.attempt();
       return;

@@ -31,7 +31,7 @@ export interface QueueContext extends EngineContext {
 export type WaitMode =
   /** The process does not join the queue in Redis. */
   | { readonly kind: 'tries once' }
-  /** The process joins the queue in Redis, which notifies it when the key is free or was granted to it. */
+  /** The process joins the queue in Redis, which notifies it when the key is free or was handed to it. */
   | { readonly kind: 'waits in the queue' }
   /** The process joins the queue in Redis, but gets no notifications. It tries again after `ms`. */
   | { readonly kind: 'polls'; readonly ms: number };

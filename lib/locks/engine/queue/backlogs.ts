@@ -98,7 +98,9 @@ export class Backlogs {
   }
 }
 
-/** How long the queue has stood still for this caller. `minHold` keeps the key taken on purpose, so it does not count. */
+/**
+ * How long the queue has stood still for this caller. `minHold` keeps the key taken on purpose, so it does not count.
+ */
 function stalledMsOf({ requestedAt, options }: WaitRequest, { since }: Backlog, now: number): number {
   return now - Math.max(since, requestedAt) - (options.minHold ?? 0);
 }

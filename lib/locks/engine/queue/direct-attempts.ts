@@ -14,7 +14,7 @@ import type { Waiter } from './waiter.js';
  */
 const BATCH_GROWTH = 4;
 
-/** The delay before retrying a ticket or a reservation after a Redis failure. */
+/** After a Redis failure, the delay before a waiter with a hand-off ticket or a reserved key tries again. */
 const RETRY_MS = 100;
 
 /**
@@ -22,7 +22,8 @@ const RETRY_MS = 100;
  * fails, its waiter keeps waiting as usual. Two kinds of waiters get direct attempts:
  *
  * - waiters behind the first one, if the key has several permits;
- * - waiters with a ticket or a reservation, which may expire before their turn comes.
+ * - waiters with a hand-off ticket, or with a *reservation*: a key that Redis briefly keeps for their multi-key call.
+ *   Either may expire before the waiter's turn comes.
  */
 export class DirectAttempts {
   /** Performance: most keys never get a direct attempt, so this is created on first use. */
@@ -133,7 +134,7 @@ export class DirectAttempts {
     const { store, cleaner } = this.context;
     const { waiter, value } = attempt;
 
-    // The value may still be in the key. Mark it as in doubt, so that it gets removed unless a retry succeeds.
+    // The value may still be in the key. Have the cleaner remove it, unless a retry succeeds.
     if (store.isInstant !== true || !waiter.isWaiting) cleaner.markInDoubt(value);
     this.#retry(attempt);
   }

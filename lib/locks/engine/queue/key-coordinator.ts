@@ -33,8 +33,8 @@ export interface KeyActivityListener {
  * - the leases that the process has in Redis: one, or several if the key has permits or readers;
  * - the acquirer, which gets a lease from Redis for the first waiter.
  *
- * When a holder releases the lock, its lease goes to the next waiter without a command to Redis. The quantum limits how
- * long that may go on while another process waits.
+ * When a holder releases the lock, its lease goes to the next waiter without a command to Redis. The *quantum*, a
+ * budget of time and fencing tokens, limits how long that may go on while another process waits.
  *
  * Events update the state and then call `reconcile()`, which decides what to do next from the state alone. So it may be
  * called after any event, and an extra call is harmless.
@@ -111,17 +111,23 @@ export class KeyCoordinator implements LeaseListener, AcquireListener, WaiterQue
     this.reconcile();
   }
 
-  /** Tries again without waiting for the timer, because the key may be free or granted to this process. */
+  /**
+   * Tries again without waiting for the timer, because the key may be free, or Redis may have handed it to this
+   * process.
+   */
   wake(kind: WakeUpKind = 'woken'): void {
     this.#acquirer.wake(kind);
   }
 
-  /** Called when the store has reconnected to a server whose grace period is running. */
+  /** Called when the store has reconnected to a server that is in its grace period after a restart or a failover. */
   onGrace(): void {
     this.#waiters.onGrace();
   }
 
-  /** Called on exit. Removes the process's queue entry and pending values, so that Redis does not grant it the key. */
+  /**
+   * Called on exit. Removes the process's queue entry and pending values, so that Redis does not hand the key to this
+   * process.
+   */
   abandon(): void {
     this.#acquirer.abandon();
   }
@@ -248,7 +254,7 @@ export class KeyCoordinator implements LeaseListener, AcquireListener, WaiterQue
       for (const lease of [...this.#leases]) lease.checkDeadline();
     }
 
-    // A hand-off ticket or a multi-key reservation may expire soon, so a caller that has one skips the queue.
+    // A caller skips the queue if it has a hand-off ticket or has reserved the key, because either may expire soon.
     if (waiter.isRedeeming && waiter.isWaiting) this.#acquirer.redeem(waiter);
   }
 
@@ -312,7 +318,10 @@ export class KeyCoordinator implements LeaseListener, AcquireListener, WaiterQue
     }
   }
 
-  /** Gives the lease to the waiter if the quantum has a fencing token left, and ends the quantum otherwise. */
+  /**
+   * Gives the lease to the waiter if the lease's budget for local hand-overs (its quantum) allows that. Otherwise ends
+   * the quantum.
+   */
   #tryServe(waiter: Waiter, lease: Lease, now: number): boolean {
     if (lease.permits === EXCLUSIVE) this.#nextGapAt ??= now + GAP_INTERVAL_MS;
 
@@ -324,14 +333,17 @@ export class KeyCoordinator implements LeaseListener, AcquireListener, WaiterQue
 
     this.#waiters.resolve(waiter, lease, fencingToken, now);
 
-    // Request the next quantum early, so that the reply arrives before its tokens or its time run out.
+    // Ask Redis for more fencing tokens and time early, so that the reply arrives before the current ones run out.
     const { quantum } = lease;
     const expectsToKeepKey = quantum.demand === 'none' && !this.#isGapDue(lease, now);
     if (quantum.isRequestDue(now) && expectsToKeepKey) lease.requestNextQuantum(this.#waiters.size);
     return true;
   }
 
-  /** At the end of a quantum, frees the key briefly, releases it to another process, or requests the next quantum. */
+  /**
+   * Called when the budget for local hand-overs is used up. Frees the key briefly, releases it to another process, or
+   * requests a new budget.
+   */
   #endQuantum(lease: Lease, next: Waiter, now: number): void {
     const { releaser, monitor } = this.context;
     const { quantum } = lease;
@@ -392,9 +404,9 @@ export class KeyCoordinator implements LeaseListener, AcquireListener, WaiterQue
   }
 
   /**
-   * Picks the waiter that gets a newly acquired lease. That is normally the one for which it was acquired. If that
-   * waiter gave up, or a caller with `isReturning` has gone ahead of it, it is the first waiter, provided that the
-   * lease fits.
+   * Picks the waiter that gets a newly acquired lease. That is normally the waiter for which the lease was acquired. If
+   * that waiter gave up, or a caller with `isReturning` has gone ahead of it, the first waiter gets the lease, provided
+   * that it fits.
    */
   #recipientOf({ waiter }: Acquisition): Waiter | undefined {
     const { first } = this.#waiters;

@@ -52,8 +52,8 @@ export class PendingAcquisition {
   }
 
   /**
-   * Removes the value that `valueFor()` has replaced. Call it after sending the new attempt, because Redis may grant
-   * the key with the old value until that attempt arrives.
+   * Removes the value that `valueFor()` has replaced. Call it after sending the new attempt, because Redis may write
+   * the old value into the key on a release, until that attempt arrives.
    */
   removeReplacedValue(): void {
     const replaced = this.#replaced;

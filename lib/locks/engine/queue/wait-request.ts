@@ -67,7 +67,8 @@ export interface WaitingListener {
 /**
  * - `holds a lock`: the request is in the middle of its work.
  * - `stays connected`: the server only closes after its response.
- * - `is cut off soon`: the transport may close before the grace period is over, so a late response would be lost.
+ * - `is cut off soon`: the transport may close before the shutdown's grace period is over, so a late response would be
+ *   lost.
  */
 export type Client = 'holds a lock' | 'stays connected' | 'is cut off soon';
 
@@ -92,7 +93,10 @@ export interface WaitRequest<T = unknown> {
   readonly foundTaken?: boolean | undefined;
   /** The value under which a multi-key caller has reserved the key, and now acquires it. Default: a new value. */
   readonly value?: string | undefined;
-  /** Sends an attempt with the caller's ticket or reservation. May be repeated with the same `value`. */
+  /**
+   * Sends an attempt with the caller's hand-off ticket, or for the key that it has reserved. May be repeated with the
+   * same `value`.
+   */
   readonly redeem?: ((value: string) => Promise<AcquireOutcome>) | undefined;
   /** The hand-off ticket that the caller redeems. If the caller gives up, the ticket is written back into the key. */
   readonly ticketToRestore?: CleanupTask['ticketToRestore'];

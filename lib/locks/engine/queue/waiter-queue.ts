@@ -90,8 +90,8 @@ export class WaiterQueue extends IntrusiveList<Waiter> implements WaiterListener
 
   /**
    * Inserts the waiter by the start time of its call, which may have waited for another key before. A waiter normally
-   * never goes ahead of the first one, because Redis may already have granted the key for that one. The exception is a
-   * caller with `isReturning`.
+   * never goes ahead of the first one, because Redis may already have handed the key to this process for the first
+   * waiter. The exception is a caller with `isReturning`.
    */
   override add(waiter: Waiter): void {
     const { calledAt, request } = waiter;
@@ -275,7 +275,10 @@ export class WaiterQueue extends IntrusiveList<Waiter> implements WaiterListener
     return firstTry.endsAt + firstTry.timing.stopwatch.blockedMs - this.context.clock.now();
   }
 
-  /** Keeps a waiter whose time is up for one more reply: its first one, or the first one after a grace period. */
+  /**
+   * Keeps a waiter whose time is up for one more reply: its first one, or the first one after a restarted or new
+   * server's grace period.
+   */
   #tryKeepForReply(waiter: Waiter): boolean {
     const { store, recovery } = this.context;
     const graceEndsIn = recovery.graceEndsIn(waiter.request.key);
@@ -408,8 +411,8 @@ export class WaiterQueue extends IntrusiveList<Waiter> implements WaiterListener
   }
 
   /**
-   * Called when Redis is reachable again, but a grace period still holds attempts back. That ends the outage, so the
-   * grace period does not count towards `backendWait`.
+   * Called when Redis is reachable again, but the grace period after a restart or a failover still holds attempts back.
+   * The outage is over, so the grace period does not count towards `backendWait`.
    */
   onGrace(): void {
     this.forgetFailure();

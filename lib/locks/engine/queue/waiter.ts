@@ -44,7 +44,9 @@ export class Waiter implements ListLinks<Waiter>, AbortHandler {
   triesOnce: boolean;
   /** True if the caller has no time to wait for a holder: it passed `wait: 0`, or its `wait` ended before a reply. */
   hasNoWait: boolean;
-  /** True while the caller is trying to get the key with a hand-off ticket or a multi-key reservation. */
+  /**
+   * True while the caller is trying to get the key with a hand-off ticket, or after its multi-key call has reserved it.
+   */
   isRedeeming: boolean;
 
   /**
@@ -68,7 +70,7 @@ export class Waiter implements ListLinks<Waiter>, AbortHandler {
   #suspendedDeadline = -Infinity;
   /** By how much event-loop stalls have delayed the caller's timeouts so far. */
   #stalledMs = 0;
-  /** Whether a grace period has delayed the caller before. */
+  /** Whether the grace period after a restart or a failover has delayed the caller before. */
   #hasMetGrace = false;
   #redisStopwatch: Stopwatch | undefined;
   #listener: WaiterListener | undefined;
@@ -100,7 +102,7 @@ export class Waiter implements ListLinks<Waiter>, AbortHandler {
     return !this.hasNoWait && this.request.isRetry !== true;
   }
 
-  /** True if Redis may grant the key directly on a release, so the waiting process need not compete for it. */
+  /** True if Redis may hand the key straight to this process on a release, so the process need not compete for it. */
   get acceptsGrant(): boolean {
     return this.request.isTransferable && this.request.options.ttl > GRANT_MS;
   }
@@ -110,7 +112,10 @@ export class Waiter implements ListLinks<Waiter>, AbortHandler {
     return Math.min(this.#deadline - steadyNow(this.context.clock), this.#redisStopwatch?.leftMs ?? Infinity);
   }
 
-  /** For how many more ms grace periods may keep the caller. Event-loop stalls do not count. */
+  /**
+   * For how many more ms grace periods after restarts or failovers may delay the caller. Event-loop stalls do not
+   * count.
+   */
   get graceDelayLeft(): number {
     const { requestedAt, options, stopwatch } = this.request;
     const stalledMs = stopwatch?.blockedMs ?? this.#stalledMs;
@@ -123,7 +128,8 @@ export class Waiter implements ListLinks<Waiter>, AbortHandler {
 
   /**
    * Notifies `listener` of a timeout or an abort. With `wait: 0`, the caller times out after `commandTimeout`. That
-   * needs no timer if an attempt was sent for this caller, because the store times it out, except in a grace period.
+   * needs no timer if an attempt was sent for this caller, because the store times the attempt out. The exception is
+   * the grace period after a restart or a failover.
    */
   watch(listener: WaiterListener, hasOwnAttempt: boolean, reason: WaitReason): void {
     const { store, recovery } = this.context;
@@ -146,7 +152,9 @@ export class Waiter implements ListLinks<Waiter>, AbortHandler {
     }
   }
 
-  /** Also notifies the listener when the caller's client hangs up. Returns `false` if the client has done so already. */
+  /**
+   * Also notifies the listener when the caller's client hangs up. Returns `false` if the client has done so already.
+   */
   tryWatchClient(): boolean {
     const hangUp = this.request.options.signal?.hangUp;
     if (hangUp?.aborted === true) return false;
@@ -193,9 +201,11 @@ export class Waiter implements ListLinks<Waiter>, AbortHandler {
   }
 
   /**
-   * Sets a time limit for a caller that relies on the store's command timeout, which does not run during a grace
-   * period. If the limit is reached during a grace period, the caller times out. If it is reached outside one, the
-   * caller still waits for its reply, but times out at once if another grace period begins.
+   * Called during the grace period after a restart or a failover, in which the store holds attempts back and its
+   * command timeout does not run. A caller that relies on that timeout gets its own time limit here.
+   *
+   * If the limit is reached during a grace period, the caller times out. Otherwise the caller still waits for its
+   * reply, but times out at once if another grace period begins.
    */
   onGrace(): void {
     if (this.timeLeft < Infinity) return;
@@ -266,13 +276,13 @@ export class Waiter implements ListLinks<Waiter>, AbortHandler {
     this.#waitTimer = clock.setTimerAt(this.#deadline + clock.jumpedMs, () => this.#onWaitOver(), 'process', 'steady');
   }
 
-  /** Times the caller out, but first reads the replies that have already arrived. One of them may grant the lock. */
+  /** Times the caller out, but first reads the replies that have already arrived. One of them may say "acquired". */
   #onWaitOver(): void {
     const { clock, recovery } = this.context;
     const { key, options } = this.request;
 
-    // Nobody gets a lock during a grace period, so all callers that waited during it compete at its end. To make up for
-    // that, a caller may wait past the end of the period for its `wait` again, but for at most `GRACE_MS`.
+    // Nobody gets a lock during the grace period after a restart or a failover, so all waiters compete at its end. To
+    // make up for that, a caller's `wait` begins again at the end of the period, limited to `GRACE_MS`.
     const regainedMs = recovery.graceEndsIn(key) + Math.min(options.wait, GRACE_MS);
     const extraMs = Math.min(regainedMs, this.graceDelayLeft);
     if (extraMs >= 1) {

@@ -21,9 +21,9 @@ export interface WakeUpTarget {
 }
 
 /**
- * The subscription of this process to messages from Redis, shared by all keys: wake-ups, grants and forced releases. It
- * opens when a caller first has to wait. It also opens when a lock is held for longer than a moment, because its holder
- * has to be notified of a forced release.
+ * The subscription of this process to messages from Redis, shared by all keys. A message says that a key may be free,
+ * was handed to this process, or was force-released. The subscription opens when a caller first has to wait. It also
+ * opens when a lock is held for longer than a moment, because its holder has to be notified of a forced release.
  *
  * | State    | Event                             | Next state |
  * |----------|-----------------------------------|------------|

@@ -38,9 +38,10 @@ interface Round {
 }
 
 /**
- * Recovers this process's leases and waiters after a reconnect, a restart or a failover. It owns the ended leases, and
- * knows when grace periods end. A reclaim never moves a lease's deadline, and a holder that cannot be sure loses its
- * lock.
+ * Recovers this process's leases and waiters after a reconnect, a restart or a failover. A new server begins with a
+ * *grace period*, in which no new caller gets a lock, and holders *reclaim* their leases by writing them back. This
+ * class owns the ended leases, and knows when grace periods end. A reclaim never moves a lease's deadline, and a holder
+ * that cannot be sure loses its lock.
  *
  * The new server does not know what happened on the former one, so the processes tell it during its grace period. Each
  * one reclaims its leases, repeats its releases (see `EndedLeases`), and revokes the values that it knows were taken

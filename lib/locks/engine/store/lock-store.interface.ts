@@ -80,7 +80,8 @@ export interface ExitBatch {
  * - Each method settles at most `commandTimeout` after its command was sent, as a `Stopwatch` counts. After a stall of
  *   the process behind Sentinel, a reply may also be held back until the master has been checked.
  * - A command only waits to be sent while the store connects, or behind a backlog that the server is working off. An
- *   attempt and `replace()` also wait for the end of a grace period, and other commands may pass them then.
+ *   attempt and `replace()` also wait out the grace period after a restart or a failover, and other commands may pass
+ *   them then.
  * - As long as the connection lasts, commands for one key take effect in the order of the calls. But a renewal
  *   may pass a backlog, and a command that a Cluster redirects may be passed by later ones.
  */
@@ -131,14 +132,14 @@ export interface LockStore {
   acquireOrQueue(request: QueueingRequest): Promise<AcquireOutcome>;
 
   /**
-   * Begins a new quantum: renews the lease for `ttl` and issues new fencing tokens, unless another process waits for
-   * the key.
+   * Lets this process go on passing the key among its callers: renews the lease for `ttl` and issues new fencing
+   * tokens, unless another process waits for the key.
    */
   renewQuantum(request: RenewQuantumRequest): Promise<RenewQuantumOutcome>;
 
   /**
    * Removes this process from the key's queue. The next process in the queue then gets the key if it is free, is
-   * reserved for this process, or was already granted to this process with `value`.
+   * reserved for this process, or was already handed to this process with `value`.
    */
   leaveQueue(key: string, value?: string): Promise<void>;
 
@@ -152,13 +153,16 @@ export interface LockStore {
   onReconnect?(listener: () => void): void;
 
   /**
-   * Turns on grace periods. The store calls `listener` when it connects to a server that has restarted, or has replaced
-   * the previous one. It does so before it reads that server's first reply, and before it calls the `onReconnect()`
-   * listener.
+   * Turns on grace periods, in which a new server lets no new caller in (see `ServerChange`). The store calls
+   * `listener` when it connects to a server that has restarted, or has replaced the previous one. It does so before it
+   * reads that server's first reply, and before it calls the `onReconnect()` listener.
    */
   onServerChange?(listener: (change: ServerChange) => void): void;
 
-  /** Milliseconds until the grace period of the key's server ends. Negative after its end, and if there was none. */
+  /**
+   * Milliseconds until the key's server ends its grace period after a restart or a failover. Negative after its end,
+   * and if there was none.
+   */
   graceEndsIn?(key: string): number;
 
   /**

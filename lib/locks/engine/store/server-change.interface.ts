@@ -38,7 +38,7 @@ export interface Revocation {
   readonly value: string;
   /**
    * A lease with a greater fencing token is not revoked. The value alone does not identify a lease, because a waiter
-   * that has missed its grant acquires the lock with the same value again.
+   * may miss that Redis handed it the lock, and later acquire the lock with the same value.
    */
   readonly lastToken: number;
 }

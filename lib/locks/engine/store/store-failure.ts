@@ -82,7 +82,10 @@ export function backendError(summary: string, failure: StoreFailure, key?: strin
   return withKind(kindOf(failure), error);
 }
 
-/** A grace period has kept the command from being sent. Redis works, so that is not an outage. */
+/**
+ * The grace period after a restart or a failover has kept the command from being sent. Redis works, so that is not an
+ * outage.
+ */
 export class GracePeriodFailure extends StoreFailure {
   constructor(applied: StoreFailureInit['applied']) {
     super('Redis has just restarted or failed over', { transient: true, applied });

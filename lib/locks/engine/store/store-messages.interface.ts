@@ -11,7 +11,7 @@ export interface AcquireRequest {
   readonly minToken?: number;
   /**
    * Whether the attempt may be delayed until the end of the event-loop turn, to share a socket write with others. The
-   * event loop may stall before that write. So leave this off when claiming something that expires, such as a ticket.
+   * event loop may stall before that write. So leave this off when redeeming something that expires, such as a ticket.
    */
   readonly mayLinger?: boolean;
 }
@@ -20,7 +20,7 @@ export interface AcquireRequest {
 export interface Offer {
   readonly value: string;
   readonly tokens: number;
-  /** The number of the attempt that made the offer. */
+  /** The number of the attempt that left this value in the queue. */
   readonly attempt: number;
 }
 
@@ -76,7 +76,10 @@ export interface Tie {
 }
 
 interface MaybeHeldBack {
-  /** For how many ms the store has delayed the command during a grace period. The lease has begun that much later. */
+  /**
+   * For how many ms the store has delayed the command during the grace period after a restart or a failover. The lease
+   * has begun that much later.
+   */
   readonly heldBackMs?: number;
 }
 

@@ -8,7 +8,8 @@ export function isDetached({ reentry, isListener }: Pick<AcquireOptions, 'reentr
 
 /**
  * The open transactions that one call may be in, grouped by how they were found: passed to the call, around it in the
- * async context, or inherited as a `TransactionStart`.
+ * async context, or inherited from earlier code. A *start* (`TransactionStart`) is the step in which that code opened a
+ * transaction without a callback.
  */
 export class CallTransactions {
   static readonly NONE = new CallTransactions([], [], []);
@@ -33,16 +34,17 @@ export class CallTransactions {
   }
 
   /**
-   * The most recent start whose transaction is still open, which counts as the call's own. A call can inherit several:
-   * if a loop opens transactions without awaiting them, each iteration also inherits the starts of the earlier ones.
+   * Identifies the newest inherited transaction that is still open, which counts as the call's own. A call can inherit
+   * several: if a loop opens transactions without awaiting them, each iteration also inherits those of the earlier
+   * iterations.
    */
   get latestStart(): TransactionStart | undefined {
     return this.starts.findLast(({ transaction }) => transaction.isOpen);
   }
 
   /**
-   * False if the call has only inherited the transaction's start. It may then be a sibling: concurrent work that is not
-   * in the transaction (see `TransactionStart`).
+   * False if the call has only inherited the transaction from earlier code. The call may then be a sibling: concurrent
+   * work that is not in the transaction (see `TransactionStart`).
    */
   isCertainlyIn(transaction: Transaction): boolean {
     return this.given.includes(transaction) || this.around.includes(transaction);
@@ -58,8 +60,9 @@ export class CallTransactions {
   }
 
   /**
-   * The start that another call must have to borrow the keys that `transaction` keeps for this call: see `mayBorrow()`.
-   * `undefined` if the app has passed the transaction explicitly. An inherited start is then not enough to borrow.
+   * The `latestStart` that another call must have to use the keys that `transaction` keeps for this call: see
+   * `mayBorrow()`. `undefined` if the app has passed the transaction explicitly. Inheriting the transaction is then not
+   * enough to use its keys.
    */
   lendingStartFor(transaction: Transaction): TransactionStart | undefined {
     return this.#hasStartOf(transaction) && !this.given.includes(transaction) ? this.latestStart : undefined;
@@ -70,9 +73,9 @@ export class CallTransactions {
   }
 
   /**
-   * Whether the call may borrow a key that `transaction` keeps. A call that has only inherited the start may be running
-   * outside the transaction, and would read old data. So it may only borrow if the key was kept by calls with the same
-   * `latestStart`, or if the transaction of their start has ended.
+   * Whether the call may use a key that `transaction` keeps, instead of waiting for it. A call that has only inherited
+   * the transaction may be running outside it, and would read old data. So such a call may only use the key if it was
+   * kept by calls with the same `latestStart`, or if the transaction of their `latestStart` has ended.
    *
    * @param keptUnder - the `lendingStartFor()` of the calls that have used the key. `undefined` if one of them had
    *   none.

@@ -74,7 +74,9 @@ function deadlockOf(circle: readonly Stall[]): Deadlock {
   return { victimId: (victim as Stall).id, stallIds: circle.map(({ id }) => id), keys: kept.intersection(wanted) };
 }
 
-/** Tarjan's strongly connected components. Circles that share a stall count as one, and so lose one victim at a time. */
+/**
+ * Tarjan's strongly connected components. Circles that share a stall count as one, and so lose one victim at a time.
+ */
 function circlesAmong(stalls: readonly Stall[]): Stall[][] {
   const keepers = new Map<string, Stall[]>();
   for (const stall of stalls) for (const key of stall.keeps) keepers.getOrInsert(key, []).push(stall);

@@ -14,7 +14,8 @@ export interface CommitTerms {
   /** True if nobody awaits the call, so that its work is not under the locks around it. */
   readonly isDetached: boolean;
   /**
-   * The call's decorated method. It is stored here because a borrowed lock's own `target` names the lender's method.
+   * The call's decorated method. It is stored here because a lock that is shared with an earlier call has that call's
+   * method as its `target`.
    */
   readonly target?: string | undefined;
 }
@@ -47,8 +48,8 @@ export function commitTermsOf(options: AcquireOptions): CommitTerms | undefined 
  * Refuses the commit of one transaction if a lock has been lost under which it ran a query. Another holder may have
  * written since. It does not matter whether the transaction is inside the lock or around it.
  *
- * If a transaction is opened inside a lock, the lock is never notified of it. So it is the transaction that owns the
- * guard, and calls it.
+ * If a transaction is opened inside a lock, the lock is never notified of it. So the transaction owns and calls the
+ * guard.
  */
 export class CommitGuard {
   readonly #locks = new Set<Pick<HeldLock, 'loss'>>();

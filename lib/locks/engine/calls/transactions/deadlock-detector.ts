@@ -5,7 +5,9 @@ import type { CallTransactions } from './call-transactions.js';
 import { judge, readReport, type Deadlock, type Report, type Stall } from './circles.js';
 import type { TransactionKeeper } from './transaction-keeper.js';
 
-/** How long a transaction has to wait without progress before it counts as stalled. PostgreSQL's default is the same. */
+/**
+ * How long a transaction has to wait without progress before it counts as stalled. PostgreSQL's default is the same.
+ */
 const STALL_MS = 1_000;
 
 /** How often reports are exchanged. Confirming a deadlock across processes takes about two such intervals. */
@@ -20,7 +22,7 @@ const MAX_WANTED_KEYS = 1_000;
 /** A call that waits for keys, and so holds up its transactions. */
 export interface KeyWait {
   readonly transactions: CallTransactions;
-  /** The call's keys, except those that it has borrowed and not lost since. */
+  /** The call's keys, except those that it got from an outer call or a transaction and has not lost since. */
   readonly missingKeys: () => readonly string[];
   /** When its `wait` runs out, in ms since 1970. It has to be finite. */
   readonly timeoutAt: number;
@@ -151,7 +153,7 @@ export class DeadlockDetector {
     const keysOf = (each: Transaction): ReadonlySet<string> =>
       keysByTransaction.getOrInsertComputed(each, () => this.keeper.keysBoundTo(each));
 
-    // Leave out the keys that the call's own transactions keep. The call can borrow those without waiting for a commit.
+    // Leave out the keys that the call's own transactions keep. The call can use those without waiting for a commit.
     const wants = waits
       .values()
       .flatMap(({ missingKeys, transactions }) =>

@@ -9,7 +9,7 @@ import { guardsCommits } from './commit-guard.js';
 import { WorkWatch, type Work } from './work-watch.js';
 
 interface KeptKey {
-  /** The claim that its call has released, and that now waits for the end of the transaction. */
+  /** A call's right to use the key. The call has released it, and it now lasts until the transaction ends. */
   readonly claim: Claim;
   /** See `CallTransactions.mayBorrow()`. */
   start: TransactionStart | undefined;
@@ -39,12 +39,13 @@ export interface FollowedCall {
  * Keeps a lock until the database transactions that its work has used have ended, as the database keeps its row locks.
  * Otherwise the next holder would read old data. The caller's own release returns at once.
  *
- * A call in the same transaction must not wait for that end. So it borrows what its transaction keeps, and a call that
- * is already waiting is notified.
+ * A call in the same transaction must not wait for that end. So the call *borrows* the keys that its transaction keeps:
+ * it uses them without acquiring them. A call that is already waiting is notified. A *claim* is one call's right to use
+ * a held key (see `Claim`).
  */
 export class TransactionKeeper {
   readonly #locks = new WeakMap<Transaction, LocksOfTransaction>();
-  /** For each key, how many claims on it are kept. */
+  /** For each key, how many of its claims are kept by transactions. */
   readonly #keptCounts = new Map<string, number>();
 
   get keepsAny(): boolean {
@@ -67,7 +68,7 @@ export class TransactionKeeper {
 
   /**
    * Whether a waiting call keeps `transaction` from ending and releasing its keys. The call counts as part of the
-   * transaction if it could borrow one of those keys.
+   * transaction if it would be allowed to use one of those keys.
    */
   isHeldUpBy(transaction: Transaction, call: CallTransactions): boolean {
     return this.#boundTo(transaction).some(({ start }) => call.mayBorrow(transaction, start));
@@ -90,8 +91,8 @@ export class TransactionKeeper {
   }
 
   /**
-   * The claims on `key` that a call in these transactions may borrow from. If a kept claim was itself borrowed from an
-   * outer call that still runs, only calls inside that outer call may borrow it.
+   * The claims on `key` that a call in these transactions may borrow from. If the kept key came from an outer call that
+   * still runs, only calls inside that outer call may use the key.
    */
   lendersOf(key: string, transactions: CallTransactions, outer: readonly Claim[]): Claim[] {
     const isFree = ({ runningLenders: [running] }: Claim): boolean =>
@@ -100,7 +101,10 @@ export class TransactionKeeper {
     return this.keptFor(key, transactions).filter(isFree);
   }
 
-  /** Calls `onKept` when the call may have become able to borrow one of the keys. Returns a function to stop that. */
+  /**
+   * Calls `onKept` when the call may have become able to use one of the keys through its transactions. Returns a
+   * function to stop that.
+   */
   watch(keys: readonly string[], transactions: CallTransactions, onKept: () => void): () => void {
     const listener = (): void => {
       if (keys.some((key) => this.keptFor(key, transactions).length > 0)) onKept();
@@ -149,8 +153,8 @@ export class TransactionKeeper {
   }
 
   /**
-   * Starts tracking the call's queries in each of its open transactions. Skips a transaction for which the claim is
-   * already tracked, such as by the outer call from which it was borrowed.
+   * Starts tracking the call's queries in each of its open transactions. Skips a transaction in which this use of the
+   * key is already tracked, such as by the outer call that holds the key.
    */
   #addWorks(claim: Claim, { transactions, options, holder, isAcquiredEarlier }: FollowedCall): Map<Transaction, Work> {
     const added = new Map<Transaction, Work>();
@@ -170,7 +174,7 @@ export class TransactionKeeper {
       }
 
       // Unrelated calls may share one `ManualHolder`. So the holder only identifies this call's queries in the call's
-      // own transaction, and not in an earlier one whose start it has inherited.
+      // own transaction, and not in an earlier transaction that the call has merely inherited.
       const work = {
         claim,
         target: options.target,
@@ -185,7 +189,10 @@ export class TransactionKeeper {
     return added;
   }
 
-  /** Keeps the claim until all these transactions have ended. Skips a transaction that already keeps the same key. */
+  /**
+   * Keeps the call's key locked until all these transactions have ended. Skips a transaction that already keeps the
+   * same key.
+   */
   #keep(claim: Claim, uses: ReadonlyMap<Transaction, Work>): void {
     const { key } = claim;
     const keepers: Transaction[] = [];
@@ -219,8 +226,8 @@ export class TransactionKeeper {
       const { kept } = this.#locksOf(transaction);
       const start = uses.get(transaction)?.standing.lendingStart;
       kept.set(key, { claim, start });
-      // The key may be kept under the start of another, later transaction. Once that one ends, `mayBorrow()` lets more
-      // calls borrow the key, so notify the waiting calls then.
+      // The call that used the key may also have inherited another, later transaction. Once the later transaction ends,
+      // `mayBorrow()` lets more calls use the key, so notify the waiting calls then.
       if (start?.transaction !== transaction) start?.transaction.onEnd(notify);
 
       transaction.onEnd(() => {
@@ -247,8 +254,9 @@ export class TransactionKeeper {
     this.#locks.set(transaction, locks);
     transaction.onEnd(() => {
       kept.clear();
-      // For a waiting call, this transaction may have been the `latestStart`. An earlier start now takes its place, so
-      // the call may have become able to borrow a key.
+      // A call can inherit several transactions from earlier code, and the newest open one counts as its own. Now that
+      // this transaction has ended, a waiting call may belong to an earlier transaction, and be allowed to use the keys
+      // kept there.
       notifyAll([...locks.waiters.values()]);
     });
     return locks;

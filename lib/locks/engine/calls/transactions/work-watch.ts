@@ -24,7 +24,10 @@ export interface Work {
   readonly target: string | undefined;
   /** Set for a lock from `acquire()`. */
   readonly holder: ManualHolder | undefined;
-  /** Replaced by the standing of an inner call, if that call is certainly in the transaction. */
+  /**
+   * How sure it is that the call is in the transaction. An inner call that is certainly in the transaction replaces
+   * this value with its own.
+   */
   standing: Standing;
   /** True once a query came from the call's own code. */
   hasQueried: boolean;
@@ -66,11 +69,11 @@ export class WorkWatch {
     const { claim } = work;
     this.#works.set(claim, work);
     if (work.holder !== undefined) this.#manualWorks.add(work);
-    // Only the call that acquired a lock can make it late. Borrowing the lock does not change that.
+    // Only the call that acquired a lock can make it late. A later call that shares the lock does not change that.
     if (mayBeLate && claim.lender === undefined) this.#lateLocks.add(claim.lock);
   }
 
-  /** Makes the next query check this lock again. Call it before `add()` for any of the lock's claims. */
+  /** Makes the next query check this lock again. Call it before `add()` for any of the lock's keys. */
   reconsider(lock: LockHandle): void {
     this.#queriedLocks.delete(lock);
   }
@@ -93,7 +96,7 @@ export class WorkWatch {
     return transaction.isOpen && (hasRunQuery || (standing.isOwn && transaction.mayHaveUncountedWrites));
   }
 
-  /** The work of this claim, or of the outer call that it is a part of. */
+  /** The work of the call that has `claim`, or of the outer call that it is a part of. */
   workOf(claim: Claim): Work | undefined {
     const nearest = claim.findNearest((each) => this.#works.has(each));
     return nearest && this.#works.get(nearest);
