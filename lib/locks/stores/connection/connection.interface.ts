@@ -10,7 +10,8 @@ export interface ConnectionInit extends SessionInit {
   /** The earliest `performance.now()` at which this process may learn that the master has moved. Default: never. */
   readonly addressValidUntil?: (() => number) | undefined;
   /**
-   * Called with each session that has opened, before its first command. Returns the ms of grace period that are left.
+   * Called with each session that has opened, before its first command. Returns how many ms are left of the server's
+   * grace period after a restart or a failover.
    */
   beforeUse?(session: Session): number;
   /** Called whenever the server becomes usable. A new session may lead to another server than the last one. */

@@ -117,7 +117,7 @@ export class Connection implements CommandSender, SessionListener {
 
   /**
    * Commands reach the server in the order of these calls. But renewals may pass a long backlog, and some commands wait
-   * for the end of a grace period.
+   * out the grace period after a restart or a failover.
    */
   send(command: Command): void {
     const session = this.#session;
@@ -319,8 +319,8 @@ export class Connection implements CommandSender, SessionListener {
   /** Sends backlog commands, but only once the pipeline is half empty, because each `splice()` moves the backlog. */
   #refillPipeline(session: Session): void {
     const maxInFlight = this.#maxInFlightOf(session);
-    // Loop, because a grace period may hold back commands of a batch. Those are not in flight, so no reply to them
-    // would trigger the next refill.
+    // The grace period after a restart or a failover may hold back commands of a batch. Those are not in flight, so
+    // without this loop no reply would trigger the next refill.
     while (this.#backlog.length > 0 && session.inFlight <= maxInFlight / 2) {
       const batch = this.#takeBacklog(maxInFlight - session.inFlight);
       for (const command of batch) this.#write(session, command);
@@ -329,8 +329,9 @@ export class Connection implements CommandSender, SessionListener {
 
   /**
    * The limit of commands in flight. With the usual `WINDOW`, a distant server is idle for most of each round trip.
-   * That normally spares a slow link, but reclaims have to arrive within the grace period. So during that period, the
-   * limit grows to as many commands as the server can execute in one round trip.
+   * That normally spares a slow link, but after a restart or a failover, holders have to write their leases back within
+   * the grace period. So during that period, the limit grows to as many commands as the server can execute in one round
+   * trip.
    */
   #maxInFlightOf(session: Session): number {
     if (!this.#grace.isRunning) return WINDOW;

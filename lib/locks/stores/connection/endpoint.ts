@@ -25,7 +25,7 @@ export interface ClusterEndpoint extends EndpointOptions {
   readonly kind: 'cluster';
   /** The nodes from which the Cluster is discovered. Each has its address, and may override the shared options. */
   readonly startNodes: readonly ServerOptions[];
-  /** How the names of the start nodes are resolved, if not by the system. */
+  /** How the names of the Cluster nodes in the options are resolved, if not by the system. */
   readonly dnsOptions?: Pick<ClusterOptions, 'dnsLookup' | 'resolveSrv' | 'useSRVRecords'>;
   readonly addressMap?: AddressMap | null | undefined;
 }

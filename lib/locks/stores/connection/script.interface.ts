@@ -17,8 +17,9 @@ export interface Script {
    */
   readonly isUrgent?: boolean;
   /**
-   * What happens to a call during a server's grace period, in which no new caller may get a lock. It `'waits'` for the
-   * end, `'fails'` at once, or runs another script with the same keys and arguments. Default: it runs as usual.
+   * What happens to a call during the grace period after a restart or a failover, in which no new caller may get a
+   * lock. The call `'waits'` for the end, `'fails'` at once, or runs another script with the same keys and arguments.
+   * Default: it runs as usual.
    */
   readonly inGrace?: 'waits' | 'fails' | Script | undefined;
   /**

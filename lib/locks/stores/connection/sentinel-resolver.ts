@@ -30,7 +30,8 @@ interface Poll {
  * message that could be missed:
  *
  * 1. `mastersOf()` derives the master from each Sentinel's last report. Sessions to other servers are closed.
- * 2. A reply that could grant a lock waits for a poll of the Sentinels that began at most a second before it was read.
+ * 2. A reply that could give a caller a lock waits for a poll of the Sentinels that began at most a second before it
+ *    was read.
  *
  * Polls are triggered by the master's replies, so an idle process rarely polls. A failover announcement only starts a
  * poll early. If no Sentinel replies, the sessions stay open, because the master may still work.

@@ -44,9 +44,11 @@ export class WriteBatches {
   }
 
   /**
-   * Flushes the commands that were held for the end of the event-loop turn, because after this reply the server may be
-   * idle. Commands are only held while an earlier one awaits its reply, so they are flushed here even if fake timers
-   * have replaced `setImmediate()`.
+   * The server may be idle after a reply, so this writes the commands that were held for the end of the event-loop
+   * turn.
+   *
+   * This method also keeps commands from getting stuck if fake timers have replaced `setImmediate()`. A command is only
+   * held while an earlier command awaits its reply, and that reply triggers the write.
    */
   onReply(): void {
     if (this.#flushAt === 'end of turn') this.#flush();

@@ -130,7 +130,7 @@ export class Votes<Reply> {
    * servers, so it must not wait a whole command timeout for a frozen one.
    *
    * If the missing votes can still win the key, they get as much time again as the majority took. Otherwise they only
-   * get the grace period.
+   * get `STRAGGLER_GRACE_MS`.
    */
   shortenDeadline(prospect: 'may win' | 'cannot win'): void {
     if (this.#state !== 'open' || this.#replies.size < this.majority) return;

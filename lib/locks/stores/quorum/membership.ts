@@ -63,8 +63,8 @@ interface Survey {
  * - Two connections with the same ID lead to one server. It would vote twice, so the quorum fails from then on.
  *
  * The quarantine's length comes from the other servers. A lock is on a majority, so each forgotten lease is also on
- * another server, whose marker key records the longest lease. The emptied server stores that length too, to pass it on
- * when the next server restarts, because the process that had the lease may be gone by then.
+ * another server, which stores the length of the longest lease next to its ID. The emptied server stores that length
+ * too, to pass it on when the next server restarts, because the process that had the lease may be gone by then.
  */
 export class Membership {
   /** The identified servers, each with the longest lease that this process has reported to it. */

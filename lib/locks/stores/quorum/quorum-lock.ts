@@ -31,7 +31,7 @@ import type { Quorum, QuorumNode } from './quorum-node.js';
  *
  * Acquire
  * 1. Try to store the value on all servers. Each server that grants the key mints a fencing token.
- * 2. Without a majority of grants, roll back: remove the value from every server that may have it.
+ * 2. Unless a majority has granted the key, roll back: remove the value from every server that may have it.
  * 3. With a majority, the greatest minted token is the token of the lock. Unless a majority has minted that very token,
  *    a second round raises the counters of the others. The next holder's majority then includes a server that knows the
  *    token, so the next token is greater.
@@ -194,9 +194,9 @@ export class QuorumLock {
 
   /**
    * Handles a release that must keep the key taken for `keepFor`, but that only a minority has confirmed. A server that
-   * refused the release or did not reply may have lost the key with its data. Its quarantine only lasts as long as the
-   * longest lease, and `keepFor` may be longer, so this prolongs the quarantine. Otherwise a majority could grant the
-   * key too early.
+   * refused the release or did not reply may have lost the key with its data. That server's quarantine only lasts as
+   * long as the longest lease, and `keepFor` may be longer. So this method prolongs the quarantine. Otherwise a
+   * majority could grant the key too early.
    */
   #keepTakenOnMajority(votes: Votes<ReleaseOutcome>, keepFor: number): void {
     const isOnMajority = votes.count((outcome) => outcome === 'released') >= votes.majority;

@@ -86,7 +86,8 @@ export class QuorumStore implements LockStore {
   }
 
   acquireOrQueue(request: QueueingRequest): Promise<AcquireOutcome> {
-    // Leave out the request's `offer`, because one server alone cannot hand the key over to a waiting process.
+    // One server alone cannot hand the key over to a waiting process. So leave out `offer`, the value that a server
+    // would write into the key on a release.
     const { nextPollInMs } = request;
     return this.#beginAttempt(request).acquire(request, 'queues', (store, nodeRequest) =>
       store.acquireOrQueue({ ...nodeRequest, nextPollInMs }),

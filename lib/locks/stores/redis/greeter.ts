@@ -35,7 +35,7 @@ export class Greeter {
   readonly #results = new WeakMap<Redis, Result>();
   #unannounced: ServerChange | undefined;
 
-  /** @param listener - returns `undefined` if the store keeps no grace periods. */
+  /** @param listener - returns `undefined` if the store has no grace period after a restart or a failover. */
   constructor(
     private readonly server: GreetedServer,
     private readonly listener: () => ChangeListener | undefined,
@@ -43,9 +43,9 @@ export class Greeter {
 
   /**
    * Runs `GREET` on a new client. If the server replies with a transient error such as `CLUSTERDOWN`, and may have
-   * replaced a server that the process knew, this rejects. Otherwise the process would acquire locks there without a
-   * grace period as soon as the server works. If the process knew no earlier server, this resolves, and callers get the
-   * error from their own commands.
+   * replaced a server that the process knew, this rejects. Otherwise the process would acquire locks there as soon as
+   * the server works, and leave earlier holders no time to restore theirs. If the process knew no earlier server, this
+   * resolves, and callers get the error from their own commands.
    */
   async greet(client: Redis): Promise<void> {
     if (this.listener() === undefined) return;
@@ -57,7 +57,10 @@ export class Greeter {
     this.#results.set(client, result);
   }
 
-  /** Records the server of the session that the connection uses from now on. Returns the ms of grace that are left. */
+  /**
+   * Records the server of the session that the connection uses from now on. Returns how many ms are left of that
+   * server's grace period after a restart or a failover.
+   */
   adopt(session: Session): number {
     const listener = this.listener();
     const result = this.#results.get(session.client);

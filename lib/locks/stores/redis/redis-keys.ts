@@ -28,7 +28,7 @@ export interface KeySpace {
 
 /**
  * The keys that a script needs for the lock on the user's `key`, in the order of `parts`. All of them are in one slot.
- * On a quorum server, that server's `marker` key comes last.
+ * On a quorum server, the `marker` key with that server's node ID comes last.
  */
 export function keysOf(
   keySpace: KeySpace,

@@ -160,11 +160,11 @@ export class RedisStore implements LockStore {
   }
 
   acquireOrQueue(request: QueueingRequest): Promise<AcquireOutcome> {
-    // With `minReplicas`, ask for a wake-up instead of a direct hand-over (a grant). Events then report `woken`.
+    // With `minReplicas`, ask for a wake-up instead of having Redis hand the lock over. Events then report `woken`.
     const offer = this.#subscriber.offerOf(
       this.#replicaWait === undefined ? request : { ...request, offer: undefined },
     );
-    // A quorum server gets no offer, because one server alone cannot hand the lock over to a waiting process.
+    // One quorum server alone cannot hand the lock over to a waiting process, so it is sent no value to hand over.
     const args = encodeAcquireOrQueue(request, this.#subscriber.channel, this.#marker === undefined ? offer : NO_OFFER);
     return this.#sendAttempt(ACQUIRE_OR_QUEUE, request, args);
   }

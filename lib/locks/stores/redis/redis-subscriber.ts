@@ -25,16 +25,25 @@ const MAX_BACKOFF_MS = 5_000;
 /** After this many failed connection attempts in a row, the listener's `onTrouble()` is called. */
 const FAILURES_BEFORE_REPORT = 5;
 
-/** A grant message: the value, the attempt's ID, the first fencing token, and the key, which may contain spaces. */
+/**
+ * A *grant*, the message that Redis has handed a lock to this process. It has the value, the attempt's ID, the first
+ * fencing token, and the key, which may contain spaces.
+ */
 const GRANT = new RegExp(`^${GRANTED}\\S+ \\d+\\.\\d+\\.\\d+ \\d+ ([^]+)$`, 'u');
 
-/** Fills the two counters after the attempt number in a stored offer. Processes of 0.10.0 expect them in a grant. */
+/**
+ * Fills the two counters after the attempt number in what `offerOf()` returns. Processes of 0.10.0 expect them in a
+ * grant message.
+ */
 const UNUSED_COUNTERS = '.0.0';
 
 /** An empty message only tests whether a process is subscribed. */
 const PING = '';
 
-/** The offer of a process that waits for an exclusive lock, and wants to be woken instead of being handed the lock. */
+/**
+ * What `offerOf()` returns for a process that waits for an exclusive lock, and wants to be woken instead of being
+ * handed the lock.
+ */
 const EXCLUSIVE_OFFER = '-';
 
 export interface RedisSubscriberInit extends Pick<TopologyInit, 'keySpace' | 'commandTimeout'> {
@@ -44,14 +53,18 @@ export interface RedisSubscriberInit extends Pick<TopologyInit, 'keySpace' | 'co
 }
 
 /**
- * Receives the wake-ups, grants and force-releases for this process, for all locks. It has its own connection, because
- * a subscribed connection accepts no other commands. The first call of `subscribe()` opens it.
+ * Receives this process's messages for all locks: a lock may be free, was handed to this process, or was
+ * force-released. The subscriber has its own connection, because a subscribed connection accepts no other commands. The
+ * first call of `subscribe()` opens it.
  *
  * After a failover, one address may lead the subscriber and the commands to two different servers. So the subscriber
  * pings itself through the connection for commands, and reconnects if that server finds no subscriber.
  */
 export class RedisSubscriber {
-  /** The channel on which this process receives its wake-ups and grants (its inbox). */
+  /**
+   * The channel on which this process receives its messages about the locks that it waits for. The scripts call it
+   * `inbox`.
+   */
   readonly channel: string;
   /** A random lock key for the self-ping. On a Cluster, the subscriber connects to the master of this key. */
   readonly #pingKey = randomName();
@@ -82,8 +95,9 @@ export class RedisSubscriber {
   }
 
   /**
-   * Prepares to receive a wake-up or a grant, and returns the *offer*, which tells Redis what this process waits for.
-   * If the request accepts no grant, the offer only states the number of permits, which other processes need.
+   * Prepares for Redis to wake this process or hand it the lock. Returns the *offer*, which tells Redis what this
+   * process waits for. If the lock must not be handed over, the offer only states the number of permits, which other
+   * processes need.
    */
   offerOf({ key, value, offer }: QueueingRequest): string {
     // On a Cluster, the subscriber's node may get no other commands, so only this probe would notice that it hangs.
@@ -187,7 +201,7 @@ export class RedisSubscriber {
 
   #onGrant(message: string): void {
     const [, key] = GRANT.exec(message) ?? [];
-    // Ignore a message that does not match: an empty grant, which tests whether we listen, or a foreign message.
+    // Ignore a message that does not match: one that only tests whether we listen, or a foreign message.
     if (key !== undefined) this.#listener?.onGranted?.(userKey(this.init.keySpace, key));
   }
 }

@@ -8,16 +8,16 @@ import { encodeReclaim, RECLAIM } from '../scripts/reclaim.script.js';
 import { encodeRevoke, REVOKE } from '../scripts/revoke.script.js';
 
 /**
- * A process reclaims nothing if the new server may have been granting locks for this long before the process reached
- * it. By then, the server may have forgotten the fencing token that would reveal a later holder. The margin of 10 s
- * covers the grace period and a slow command.
+ * A process restores none of its leases if the new server may have been granting locks for this long before the process
+ * reached it. By then, the server may have forgotten the fencing token that would reveal a later holder. The margin of
+ * 10 s covers the new server's grace period and a slow command.
  */
 const MAX_UNSEEN_MS = FENCE_RETENTION_MS - 10_000;
 
 /** A server that a connection has used. Times are by `steadyNow()`. */
 interface KnownServer {
   readonly runId: string;
-  /** `-Infinity` if the process has not attended a grace period there. */
+  /** `-Infinity` if the process has not seen a grace period after a restart or a failover there. */
   readonly graceEndsAt: number;
   /** When the last command to which the server has replied was sent. */
   readonly heardAt: () => number;
@@ -35,8 +35,9 @@ export interface ChangeContext extends Pick<ServerChange, 'concerns'> {
  * Remembers which server one connection has used, and notices when a new session may lead to a restarted or another
  * server. It opens no connection itself.
  *
- * After *losing* its server, a process observes a grace period, unless the next server proves to be the same one. What
- * counts as a loss depends on the server:
+ * After *losing* its server, a process observes a *grace period*, unless the next server proves to be the same one. In
+ * that period, no new caller gets a lock, and holders restore (*reclaim*) their leases. What counts as a loss depends
+ * on the server:
  *
  * - If it has a run ID, each new session does, because the run ID can prove that nothing has changed.
  * - If it has none, or before the first session, the process must have seen the server down.
@@ -123,8 +124,8 @@ export class ServerHistory {
       return undefined;
     }
 
-    // Without a run ID, the server may have changed in two cases: this process has seen it down, or a grace period is
-    // running, which shows that another process has.
+    // Without a run ID, the server may have changed in two cases: this process has seen it down, or another process
+    // has. A running grace period shows the latter.
     const { runId, grace = NO_GRACE } = greeting;
     const hasDoubt = runId === UNIDENTIFIED && (wasLost || grace.leftMs > 0);
     const isSame = former?.runId === runId && !hasDoubt;

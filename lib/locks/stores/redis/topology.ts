@@ -46,8 +46,8 @@ export interface TopologyInit extends Pick<ConnectionInit, 'commandTimeout' | 'a
   /** Called for each new session, because it may lead to another server than the last one. */
   readonly onOpen: () => void;
   /**
-   * Returns the listener for a restart or a failover of the server at this address. Undefined if the store has no grace
-   * periods.
+   * Returns the listener for a restart or a failover of the server at this address. Undefined if the store gives
+   * holders no time to restore their leases after one.
    */
   readonly changeListenerFor: (address: string) => ChangeListener | undefined;
 }
@@ -153,9 +153,9 @@ export function createCommandConnection(
 }
 
 /**
- * Deletes a quorum server's marker if it was restored from a snapshot. Rejects on a transient error, because the server
- * would otherwise vote with the old marker as soon as it works. A permanent error is ignored here: callers get it from
- * their own commands.
+ * Deletes the key with a quorum server's node ID (its marker) if the key was restored from a snapshot. Rejects on a
+ * transient error, because the server would otherwise vote with the old ID as soon as it works. A permanent error is
+ * ignored here: callers get it from their own commands.
  */
 async function dropRestoredMarker(client: Redis, marker: string): Promise<void> {
   try {

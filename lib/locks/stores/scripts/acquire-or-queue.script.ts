@@ -159,7 +159,7 @@ export const ACQUIRE_OR_QUEUE: typeof ACQUIRE = {
 /**
  * Encodes an attempt that joins the queue if the lock is taken.
  *
- * @param inbox The channel of the process.
+ * @param inbox The channel on which the waiting process gets its messages.
  * @param offer What the process waits for, in the format that queue.lua.ts describes, or `NO_OFFER`.
  */
 export function encodeAcquireOrQueue(request: QueueingRequest, inbox: string, offer: string): ScriptArgs {

@@ -13,8 +13,8 @@ import { decodeTaken, RETURN_TAKEN, TAKEN_REPLIES } from './taken.lua.js';
  * Acquires a free lock, and issues its fencing tokens. Needs Redis 6.2. O(1).
  *
  * If the key already holds `value`, the lock counts as acquired, and its lease lasts at least `ttl`. That happens when
- * a client resends the command after a lost reply, and when a reservation or a grant has stored the caller's value. It
- * works even if the server's memory is full and it refuses `SET`.
+ * a client resends the command after a lost reply, and when Redis has reserved the key for the caller's value or handed
+ * the lock to the caller. This works even if the server's memory is full and it refuses `SET`.
  *
  * Replies with the first fencing token, which is positive, or with one of `TAKEN_REPLIES`. A quorum server sends the
  * latter as `{ reply, value of the key }`.
@@ -52,7 +52,7 @@ export const ACQUIRE: LockScript<AcquireOutcome> = {
           ${RETURN_TAKEN}
         end
 
-        -- The caller holds the lock already: it has resent the command, or has a reservation or a grant.
+        -- The caller holds the lock already: it has resent the command, has reserved the key, or was handed the lock.
         ${EXTEND_LEASE}
       end
 

@@ -42,7 +42,10 @@ export type ScriptArgs = readonly string[];
 
 /** A script that works on the keys of one lock. */
 export interface LockScript<Outcome> extends Script {
-  /** The keys of the lock that the script needs, in the order of `KEYS`. On a quorum, the server's marker follows. */
+  /**
+   * The keys of the lock that the script needs, in the order of `KEYS`. On a quorum, the key with the server's node ID
+   * follows.
+   */
   readonly keys: readonly LockPart[];
   /** Decodes the reply, and may throw a `StoreFailure`. If `isResent`, the server may have run the script twice. */
   readonly decode: (reply: unknown, isResent: boolean) => Outcome;
@@ -56,7 +59,10 @@ export interface ScriptInit {
   readonly isIdempotent?: boolean | undefined;
   /** Whether the script only tests the server, so that its errors are expected. See `Script`. Default: `false`. */
   readonly expectsErrors?: boolean | undefined;
-  /** What happens to a call during a grace period. See `Script`. Default: it runs as usual. */
+  /**
+   * What happens to a call during the grace period after a restart or a failover. See `Script`. Default: it runs as
+   * usual.
+   */
   readonly inGrace?: 'waits' | 'fails' | undefined;
 }
 
@@ -65,7 +71,7 @@ export interface LockScriptInit<Outcome> extends Omit<ScriptInit, 'lua'> {
   readonly summary: string;
   /** The keys, in the order of `KEYS`. Each becomes a Lua local with the same name. */
   readonly keys: LockScript<Outcome>['keys'];
-  /** Whether the Lua needs `marker`, the extra key that quorum servers get last. Default: `false`. */
+  /** Whether the Lua needs `marker`, the key with a quorum server's node ID, which is passed last. Default: `false`. */
   readonly usesMarker?: boolean;
   /** The name of each argument and its comment, in the order of `ARGV`. An argument that is not passed is `nil`. */
   readonly args: Readonly<Record<string, string>>;
@@ -73,7 +79,7 @@ export interface LockScriptInit<Outcome> extends Omit<ScriptInit, 'lua'> {
   readonly replies?: Readonly<Record<string, number>>;
   /** The Lua code that follows the generated declarations of keys, arguments and reply codes. */
   readonly body: string;
-  /** Lua that only runs during a grace period, before `body`. */
+  /** Lua that only runs during the grace period after a restart or a failover, before `body`. */
   readonly gracePrelude?: string;
   /** Whether the script renews a lease, and so may skip ahead of a long backlog. See `Script`. Default: `false`. */
   readonly isUrgent?: boolean;

@@ -3,18 +3,20 @@ import { lua, luaConstants } from './lua-template.js';
 import { READ_SERVER_INFO } from './server-info.lua.js';
 
 /**
- * The marker is only deleted if the server started within this time. A holder's process reconnects within seconds. So
- * if no process has noticed the restart by then, a quarantine would protect no holder, and could only make the quorum
- * unavailable.
+ * The key with the server's node ID is only deleted if the server started within this time. A holder's process
+ * reconnects within seconds. So if no process has noticed the restart by then, a quarantine would protect no holder,
+ * and could only make the quorum unavailable.
  */
 const RECENT_START_MS = 60_000;
 
 /**
- * Deletes a quorum server's marker if the server has loaded it from a snapshot. A snapshot lacks the latest locks, so
- * such a server has to be quarantined like one that restarts empty. A server with an append-only file is trusted.
+ * Deletes a quorum server's *marker*, the key with its node ID, if the server has loaded that key from a snapshot. A
+ * snapshot lacks the latest locks, so such a server has to be quarantined like one that restarts empty. A server with
+ * an append-only file is trusted.
  *
- * A new marker's opening time is later than the server's start, so the script leaves it alone, and deletes at most one
- * marker per restart. It has no reply. Needs Redis 6.2. O(1).
+ * A marker has the time from which the server may grant locks. In a new marker, that time is after the server started,
+ * so the script leaves a new marker alone. It deletes at most one marker per restart, and has no reply. Needs Redis
+ * 6.2. O(1).
  */
 export const DROP_RESTORED_MARKER = defineScript('drop-restored-marker', {
   skipsMasterCheck: false,

@@ -5,9 +5,9 @@ import { lua, luaConstants } from './lua-template.js';
 import { refuseSetOnReplica } from './replica.lua.js';
 
 /**
- * Implements `LockStore.exchangeReports()`. The reports are in a sorted set, because the documented permissions allow no
- * command that reads a whole hash. Each member is `<process ID> <text>`, and its score is the time of its last write.
- * Needs Redis 6.2. O(n) in the size of all reports. It runs with the keys of no lock.
+ * Implements `LockStore.exchangeReports()`. The reports are in a sorted set, because the documented permissions allow
+ * no command that reads a whole hash. Each member is `<process ID> <text>`, and its score is the time of its last
+ * write. Needs Redis 6.2. O(n) in the size of all reports. It runs with the keys of no lock.
  *
  * Replies with the members of the other processes.
  */

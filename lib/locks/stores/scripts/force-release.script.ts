@@ -40,9 +40,9 @@ export const FORCE_RELEASE = defineLockScript('force-release', {
 
     ${ISSUE_TOKENS}
 
-    -- Issue a new fencing token, so that the holder cannot reclaim the lock after a restart or a failover. Do that even
-    -- if the lock looks free, because the server may have lost it. Quorum servers, which have a marker, have no
-    -- reclaims.
+    -- Issue a new fencing token, so that the holder cannot restore the lock after a restart or a failover. Do that even
+    -- if the lock looks free, because the server may have lost it. Locks are not restored that way on a quorum server,
+    -- which is recognized by its marker key.
     local lastToken = ''
     if not marker then
       -- PEXPIRE comes first, because a server with full memory refuses a script that begins with SET.

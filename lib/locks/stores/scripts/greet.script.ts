@@ -4,11 +4,14 @@ import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { lua, luaConstants, luaString } from './lua-template.js';
 import { READ_SERVER_INFO } from './server-info.lua.js';
 
-/** A server remembers its grace period for this long, so that a late process does not begin another. */
+/**
+ * A server remembers the grace period after its restart or failover for this long, so that a late process does not
+ * begin another.
+ */
 const MEMORY_MS = 300_000;
 
 /**
- * How long after its start a server counts as just restarted. By then, every holder that could still reclaim a lease
+ * How long after its start a server counts as just restarted. By then, every holder that could still restore a lease
  * there has reconnected.
  */
 const RECENT_START_MS = 10_000;
@@ -53,10 +56,11 @@ export interface Greeting {
 }
 
 /**
- * Identifies the server, and begins a grace period there if the calling process has lost its previous server. No period
- * begins if this is provably the same server, or if one has already begun since that loss. The proof is the `run_id` of
- * `INFO`, which differs after a restart and on another server. A key could not prove it, because snapshots and replicas
- * would have that key too.
+ * Identifies the server, and begins a grace period there if the calling process has lost its previous server. In a
+ * grace period, no new caller gets a lock, and holders restore (reclaim) their leases. No period begins if this is
+ * provably the same server, or if one has already begun since that loss. The proof is the `run_id` of `INFO`, which
+ * differs after a restart and on another server. A key could not prove it, because snapshots and replicas would have
+ * that key too.
  *
  * The note of a grace period is `<run ID> <master since> <end, or 0> <latest run ID> <time>`. The last two name the
  * latest server that is known to have granted locks before that period, and a time at which it was in use.
@@ -109,8 +113,8 @@ export const GREET = defineScript('greet', {
     end
 
     -- 3. Begin a grace period, unless one has begun since the caller lost its server. If this server had an earlier
-    --    period, it has granted locks since, which a holder that was away has missed. So note that it was in use,
-    --    except while the holders from that earlier period may still be confirming their reclaims.
+    --    period, it has granted locks since. A holder that was away has missed those. So note that the server was in
+    --    use, except while the holders from that earlier period may still be confirming their reclaims.
     local beganAt = endsAt - GRACE_MS
     if hasChanged and lostAt > beganAt then
       if endsAt > 0 and now > endsAt + GRACE_MS then noteUse(runId, beganAt) end

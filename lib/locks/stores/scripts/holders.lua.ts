@@ -11,8 +11,8 @@ import { lua } from './lua-template.js';
  *
  *     .5.host:1:abc#7 1765000000000 .5.other:2:def#1 1765000003000
  *
- * The prefix of a value, `.5.` here, is the number of permits. Readers have `.0.`, which means no limit. A reservation
- * counts as a holder.
+ * The prefix of a value, `.5.` here, is the number of permits. Readers have `.0.`, which means no limit. A
+ * *reservation*, which keeps a permit free until a waiting process makes its next attempt, counts as a holder.
  */
 
 /**
@@ -125,7 +125,7 @@ export const READ_HOLDERS = lua`
  * @defines removeReservation
  */
 export const REMOVE_RESERVATION = lua`
-  -- Removes the reservation of the calling process, and returns it. Returns nil if there is none.
+  -- Removes the entry that keeps a permit free for the calling process, and returns it. Returns nil if there is none.
   local function removeReservation(holders)
     local asWoken, asPoller = '${RESERVED}' .. inbox, '${RESERVED}${POLLER}' .. inbox
     local asShared = string.gsub(inbox, '%s', '_')

@@ -58,7 +58,7 @@ export function decodeIdentify(reply: unknown): QuorumMember | null {
   return { nodeId, longestTtl: Number(longestTtl) };
 }
 
-/** Reads the reply to a `GET` of the marker. Returns `null` if the server has no node ID. */
+/** Reads the reply to a `GET` of the key with the node ID. Returns `null` if the server has no node ID. */
 export function parseMarker(reply: unknown): QuorumMember | null {
   const match = typeof reply === 'string' ? /^(\S+) opens \d+ ttl (\d+)/u.exec(reply) : null;
   return decodeIdentify(match?.slice(1));

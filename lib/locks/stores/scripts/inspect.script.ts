@@ -22,7 +22,7 @@ type LockReply = readonly [value: string, ttl: Integer, processes: Integer, last
  */
 export const INSPECT: LockScript<StoredLock | null> = {
   ...defineScript('inspect', {
-    // The reply grants no lock, so it need not wait for the check that the server is still the master.
+    // The reply gives nobody a lock, so it need not wait for the check that the server is still the master.
     skipsMasterCheck: true,
     lua: lua`
       -- Returns what Redis stores for a lock, or nil if the lock is free. A server that refuses writes says why.

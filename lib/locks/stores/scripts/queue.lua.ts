@@ -5,28 +5,31 @@ import { lua, luaConstants, luaString } from './lua-template.js';
 
 /*
  * The queue of a lock is a sorted set of processes, in the order in which they joined. The entry of a process that can
- * be woken is its inbox, the channel on which it listens. The entry of a process that polls is `POLLER` and its inbox.
+ * be woken is its *inbox*, the channel on which it gets its messages. The entry of a process that polls (a *poller*) is
+ * `POLLER` and its inbox.
  *
  * A score is the millisecond of joining, times `SCORE_SLOTS`, plus a slot. For a process that can be woken, the slot is
  * the microseconds of joining, which break ties. For a poller, it is the millisecond of its next poll, modulo
  * `SCORE_SLOTS`. If that poll comes soon, a free lock is reserved for the poller. Otherwise the lock would be idle for
  * too long, so the process behind it goes first, and the poller keeps its position.
  *
- * The offers are a hash with a field for each inbox. It says what the process wants, in one of two forms:
+ * An *offer* says what a waiting process wants. The offers are a hash with a field for each inbox, in one of two forms:
  *
- * - `<token count> <value> <attempt>`: the lock can be granted. The script stores the value with a short lease, and
- *   notifies the process, whose next attempt extends that lease. The message has the number of the attempt that made
- *   the offer. It also has fencing tokens, which no process uses, but without which 0.10.0 ignores a grant.
- * - `<prefix> <time>`: the lock can only be reserved. The process is woken, and makes another attempt. The prefix says
- *   how many holders may share the lock: `.3.` means three permits, and `-` means an exclusive lock.
+ * - `<token count> <value> <attempt>`: the lock can be handed over, which is a *grant*. The script stores the value
+ *   with a short lease, and notifies the process, whose next attempt extends that lease. The message has the number of
+ *   the attempt that made the offer. It also has fencing tokens, which no process uses, but without which 0.10.0
+ *   ignores a grant.
+ * - `<prefix> <time>`: the lock can only be kept free for the process, which is a *reservation*. The process is woken,
+ *   and makes another attempt. The prefix says how many holders may share the lock: `.3.` means three permits, and `-`
+ *   means an exclusive lock.
  *
  * The field `?<inbox>` records when `remind()` last woke the process.
  */
 
 /**
- * The first character of a message that grants a lock. A wake-up message is just the lock's key, which never starts
- * with this character. The character alone is the *empty grant*, which tests whether a process is listening. The
- * process ignores it.
+ * The first character of a message that hands a lock to a waiting process. A wake-up message is just the lock's key,
+ * which never starts with this character. The character alone is the *empty grant*, which tests whether a process is
+ * listening. The process ignores it.
  */
 export const GRANTED = '\u001f';
 
@@ -36,12 +39,12 @@ export const CLUSTER_INBOX = 'inbox:cluster:';
 /** Passed instead of the process's channel if a call does not concern that process's own queue entry. */
 export const NO_INBOX = '';
 
-/** Passed instead of an offer if the script should store none for the process. */
+/** Passed as `offer` if the script should not store what the process waits for. */
 export const NO_OFFER = '';
 
 /** @defines GRANTED */
 export const DECLARE_GRANTED = lua`
-  local GRANTED = ${luaString(GRANTED)} -- begins a grant; alone, it tests whether a process listens
+  local GRANTED = ${luaString(GRANTED)} -- begins a hand-over message; alone, it tests whether a process listens
 `;
 
 /**
@@ -49,7 +52,7 @@ export const DECLARE_GRANTED = lua`
  * @defines joinQueue
  */
 export const JOIN_QUEUE = lua`
-  -- Adds the calling process to the queue, or updates its offer. A process that is queued keeps its position.
+  -- Adds the calling process to the queue, or updates what it waits for. A process that is queued keeps its position.
   local function joinQueue()
     ${luaConstants({ SCORE_SLOTS })} -- a score is the ms of joining, times this, plus a slot
     -- Fencing tokens are times in microseconds. All servers of a quorum get the same minToken, and so the same order.
@@ -72,7 +75,7 @@ export const JOIN_QUEUE = lua`
     redis.call('PEXPIRE', queue, '${QUEUE_MS}')
     if offer == '' then return end
 
-    -- Each attempt has to change the stored offer, for remind(). One that names no attempt gets the time instead.
+    -- remind() needs each attempt to change the stored text. If the text has no attempt number, append the time.
     local namesAttempt = string.find(offer, ' ', 1, true)
     local storedOffer = namesAttempt and offer or offer .. ' ' .. table.concat(clock, '.')
     -- If another program has stored its data in this key, locks work without offers.
@@ -82,7 +85,7 @@ export const JOIN_QUEUE = lua`
 `;
 
 /**
- * Removes a process from the queue, with its offer. `inbox` is the Lua variable with its channel.
+ * Removes a process from the queue, with the note of what it waits for. `inbox` is the Lua variable with its channel.
  *
  * @reads queue, offers
  */
@@ -94,8 +97,8 @@ export function leaveQueue(inbox: string): string {
 }
 
 /**
- * Wakes the first process in the queue, because the lease ends earlier than that process expects. If the first entry is
- * a poller's, it is not a channel name and the message reaches nobody. The poller finds out at its next poll.
+ * Wakes the first process in the queue, because the lease ends earlier than that process expects. If that process
+ * polls, its entry is not a channel name and the message reaches nobody. The process finds out at its next poll.
  *
  * @reads key, queue
  * @defines firstEntry
@@ -105,7 +108,9 @@ export const WAKE_FIRST = lua`
   if firstEntry then redis.pcall('PUBLISH', firstEntry, key) end
 `;
 
-/** Lua expressions for the receiver of a grant, and for two parts of its offer. */
+/**
+ * Lua expressions for the process that is handed the lock: its channel, and the value and attempt that it queued with.
+ */
 interface GrantTarget {
   readonly inbox: string;
   readonly value: string;
@@ -113,7 +118,8 @@ interface GrantTarget {
 }
 
 /**
- * Notifies a waiting process that the key now holds the value that it offered, and sends it the fencing token.
+ * Notifies a waiting process that the key now holds the value that it left in the queue, and sends it the fencing
+ * token.
  *
  * @reads key, token, GRANTED
  * @defines message, tokenText
@@ -129,9 +135,10 @@ export function publishGrant({ inbox, value, attempt }: GrantTarget): string {
 /**
  * `giveOut()` gives the free permits of a lock to the waiting processes.
  *
- * A grant must only go to a process that is alive. PUBLISH reaches processes that listen on a replica or on another
- * node of a Cluster, but only counts the receivers on this server. So an empty grant is sent first, and its count
- * decides:
+ * A lock must only be handed to a process that is alive (a grant). For a process that only may be alive, the lock is at
+ * most kept free until its next attempt (a reservation). PUBLISH reaches processes that listen on a replica or on
+ * another node of a Cluster, but only counts the receivers on this server. So a test message, the empty grant, is sent
+ * first, and its count decides:
  *
  * | The empty grant          | The process                       | It gets                                            |
  * | ------------------------ | --------------------------------- | -------------------------------------------------- |
@@ -141,7 +148,7 @@ export function publishGrant({ inbox, value, attempt }: GrantTarget): string {
  * | is refused by the server | cannot be notified                | nothing, and stays queued; any attempt may succeed |
  *
  * A lock that has been idle suggests that the queue holds dead or frozen processes. Callers then set `reservesOnly`.
- * Nobody gets a grant, and on a Cluster a process that does not receive the message loses its entry without a
+ * Nobody is handed the lock. On a Cluster, a process that does not receive the test message loses its entry without a
  * reservation. Otherwise each dead process would keep the others waiting for the length of a reservation.
  *
  * The release and renew scripts call `giveOut()` with `pcall`, so that an error in the queue cannot cost a holder its
@@ -155,13 +162,13 @@ export const GIVE_OUT = lua`
   local function msUntilAttempt(entry, score)
     if string.sub(entry, 1, ${POLLER.length}) ~= '${POLLER}' then return 0 end
 
-    ${luaConstants({ SCORE_SLOTS })} -- a poller's score ends with the ms of its next poll, modulo this
+    ${luaConstants({ SCORE_SLOTS })} -- a polling process's score ends with the ms of its next poll, modulo this
     local ms = (math.floor(tonumber(score)) - now) % SCORE_SLOTS
     local isOverdue = ms >= SCORE_SLOTS / 2 -- a time in the past wraps around into the upper half
     return isOverdue and 0 or ms
   end
 
-  -- Describes a queued process. Only one that accepts a grant has a tokenCount, a value and an attempt.
+  -- Describes a queued process. Only one that can be handed the lock has a tokenCount, a value and an attempt.
   local function readWaiter(entry, score, waiterInbox)
     local storedOffer = redis.pcall('HGET', offers, waiterInbox)
     if type(storedOffer) ~= 'string' then storedOffer = '' end
@@ -179,7 +186,7 @@ export const GIVE_OUT = lua`
     }
   end
 
-  -- Runs before a grant. A server with full memory refuses a script whose first write adds data, as a grant does.
+  -- Call this before grant(), which adds data. A server with full memory refuses a script whose first write does that.
   local function dequeue(waiter)
     redis.call('ZREM', queue, waiter.entry)
     redis.pcall('HDEL', offers, waiter.inbox, '?' .. waiter.inbox)
@@ -188,7 +195,7 @@ export const GIVE_OUT = lua`
   -- Keeps a permit free until the waiter has had time for its next attempt.
   local function reserve(holders, waiter)
     ${luaConstants({ RESERVATION_MS })}
-    -- A reservation among shared holders has to look like one of them: with their prefix, and without spaces.
+    -- In a shared lock, this entry has to look like the other holders: with their prefix, and without spaces.
     local prefix = waiter.permitsPrefix
     local name = prefix and prefix .. string.gsub(waiter.inbox, '%s', '_') or '${RESERVED}' .. waiter.entry
     holders[#holders + 1] = { value = name, endsAt = now + waiter.dueIn + RESERVATION_MS }
@@ -202,11 +209,12 @@ export const GIVE_OUT = lua`
     holders[#holders + 1] = { value = waiter.value, endsAt = now + GRANT_MS }
   end
 
-  -- Gives free permits to the waiting processes, in the order of the queue, and adds those to the holders.
-  --   pollWindow    a poller is served if it polls within this many ms; otherwise it is skipped, and blocks nobody
-  --   stopAt        the inbox of the calling process, if only those before it are to be served
-  --   reservesOnly  whether nobody gets a grant, and only those that are known to be alive get a reservation
-  -- Returns the inbox of a process that could not be served, and so blocks those behind it. Otherwise returns nil.
+  -- Gives free permits to the waiting processes in queue order, and adds those processes to the holders.
+  --   pollWindow    a process that polls is served if its next poll is within this many ms; otherwise it is skipped
+  --   stopAt        the calling process's channel, if only the processes ahead of it are to be served
+  --   reservesOnly  if true, no permit is handed over; it is only kept free, for a process that listens or polls soon
+  -- Returns the channel of a process that could not be served, and so blocks those behind it. Otherwise returns nil.
+  -- A skipped process blocks nobody.
   local function giveOut(holders, pollWindow, stopAt, reservesOnly)
     local position = 0
     -- As long as the lock is free or can be shared. Whether a waiter fits is checked for each one.
@@ -256,14 +264,15 @@ export const GIVE_OUT = lua`
  * @defines remind
  */
 export const REMIND = lua`
-  -- Wakes a process that blocks others from a free permit, at most once in SILENT_MS. Each attempt changes the offer of
-  -- a process. Returns 'frozen' if the offer is still the same SILENT_MS after a reminder, otherwise 'reminded'.
+  -- Wakes a process that blocks others from a free permit, at most once in SILENT_MS. Each attempt of a process changes
+  -- its field in the offers hash. Returns 'frozen' if that field is still the same SILENT_MS after a reminder,
+  -- otherwise 'reminded'.
   local function remind(waiterInbox)
     ${luaConstants({ SILENT_MS })}
     local storedOffer = redis.call('HGET', offers, waiterInbox)
     local lastReminder = redis.call('HGET', offers, '?' .. waiterInbox)
 
-    -- The offer is missing if another program has stored its data in that key.
+    -- The field is missing if another program has stored its data in the key of the hash.
     if storedOffer then
       local offerThen, remindedAt = string.match(lastReminder or '', '^(.+) (%d+)$')
       local age = remindedAt and now - tonumber(remindedAt)

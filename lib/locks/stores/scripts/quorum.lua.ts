@@ -68,8 +68,8 @@ export const ADMIT_ATTEMPT = lua`
 `;
 
 /**
- * Records a lease's length in a quorum server's marker before a holder sets that lease, even if memory is full. No
- * quarantine is shorter than the default `ttl`, so a lease up to that length needs no command.
+ * Records a lease's length next to a quorum server's node ID before a holder sets that lease, even if memory is full.
+ * No quarantine is shorter than the default `ttl`, so a lease up to that length needs no command.
  *
  * @param ms A Lua expression for the length of the lease, as text.
  * @reads marker, queue, value
@@ -91,7 +91,7 @@ export function noteLease(ms: string): string {
 /**
  * Ends the script if a quorum server has no node ID or is quarantined, because it may have forgotten locks.
  *
- * @param condition The Lua condition under which the marker is checked.
+ * @param condition The Lua condition under which the server's state is checked.
  * @reads marker
  */
 export function refuseIfQuarantined(condition: string): string {

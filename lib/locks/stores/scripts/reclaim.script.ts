@@ -20,12 +20,14 @@ const STATUS_BY_REPLY: Readonly<Record<number, ReclaimOutcome['status']>> = {
 };
 
 /**
- * Makes room for the reclaiming caller: removes the stale entries from `holders`, which only a snapshot or a replica
- * has preserved. If there is still no room, ends the script with `BLOCKED` or `STOLEN`.
+ * Makes room for a caller that restores (*reclaims*) its lease after a restart or a failover: removes the stale entries
+ * from `holders`, which only a snapshot or a replica has preserved. If there is still no room, ends the script with
+ * `BLOCKED` or `STOLEN`.
  *
- * A holder is *earlier* if it has reclaimed with a smaller token, or got the lock before the server started. If it
- * cannot share the key with the caller, its lease had ended when the caller's began, so it is evicted. Otherwise it may
- * still be at work, and stays. The list may then have more entries than permits, which only keeps new callers out.
+ * A holder is *earlier* if it has reclaimed with a smaller token, or got the lock before the server started. If such a
+ * holder cannot share the key with the caller, its lease had ended when the caller's began, so it is evicted. Otherwise
+ * that holder may still be at work, and stays. The list may then have more entries than permits, which only keeps new
+ * callers out.
  *
  * This server may have granted the lock to any other holder, so such a holder is never evicted.
  *
@@ -66,8 +68,9 @@ const MAKE_ROOM = lua`
 `;
 
 /**
- * Puts a holder's value back into a key, on a server that may have lost it. That is only done during the grace period,
- * and if the key has no later fencing token, which an acquisition or a forced release would have left.
+ * Puts a holder's value back into a key, on a server that may have lost it. That is only done during the grace period
+ * after a restart or a failover, and only if the key has no later fencing token. An acquisition or a forced release
+ * would have left such a token.
  *
  * Needs Redis 6.2. O(h) for h holders. Replies with one of `REPLIES`.
  */

@@ -3,21 +3,23 @@ import { FORCE_RELEASED } from './lock-format.js';
 import { lua, luaString } from './lua-template.js';
 
 /*
- * During a grace period, a lock may have a hash of *reclaims*. Each field is a holder's value. It holds the last token
- * with which that holder has reclaimed its lease, or `REVOKED` and the token up to which it must not reclaim it. The
- * field `fence` has the last token that a reclaim has restored, which this server has not issued.
+ * During the grace period after a restart or a failover, holders *reclaim* their leases by writing them back. A lock
+ * may then have a hash of reclaims. Each field is a holder's value. It holds the last token with which that holder has
+ * reclaimed its lease, or `REVOKED` and the token up to which it must not reclaim it. The field `fence` has the last
+ * token that a reclaim has restored, which this server has not issued.
  */
 
 export const REVOKED = 'revoked ';
 
 /**
- * Deletes the offers of the waiting processes. They come from the former server, and a grant would issue a fencing
- * token, which keeps holders from reclaiming the lock. The processes make new offers after the grace period.
+ * Deletes the values that waiting processes left on the former server in order to be handed the lock. Handing it over
+ * would issue a fencing token, which keeps holders from reclaiming the lock. The processes leave new values after the
+ * grace period.
  *
  * @reads offers
  */
 export const DROP_OFFERS = lua`
-  redis.pcall('DEL', offers) -- no waiting process gets a grant during a grace period
+  redis.pcall('DEL', offers) -- no waiting process is handed the lock during a grace period
 `;
 
 /**

@@ -52,7 +52,7 @@ const FAST_PATHS = lua`
     for _, entry in ipairs(entriesBehind) do redis.pcall('PUBLISH', entry, key) end
   end
 
-  -- Fast path: the first process wants the lock alone, accepts a grant, and listens. The lock is handed over to it.
+  -- Fast path: the first process wants the lock alone, can be handed the lock, and listens. So hand it over.
   ${DECLARE_GRANTED}
   if isPlainRelease then
     -- These two commands fail if another program has stored its data in their keys.
@@ -91,7 +91,7 @@ const GENERAL_PATH = lua`
   local wasOnlyHolder = value ~= '' and stored == value
   local holders = wasOnlyHolder and {} or readHolders()
 
-  -- 1. Remove the process from the queue, with the reservation that it may have.
+  -- 1. Remove the process from the queue, and free any permit that is reserved for it.
   local wasFirstInQueue = false
   if isLeavingQueue then
     wasFirstInQueue = redis.pcall('ZRANGE', queue, 0, 0)[1] == inbox
@@ -116,8 +116,9 @@ const GENERAL_PATH = lua`
   local isEndUnknown = wasFirstInQueue or keepMs > SILENT_RELEASE_MS or (isLeavingQueue and isAboutToExpire)
   local mustWakeFirst = firstHolder and isEndUnknown
 
-  -- 4. Serve the waiting processes. If the lock was free, or granted to the leaving process, it is only reserved for
-  -- the next one. An unused grant may have kept the others waiting already, and a second one could do so again.
+  -- 4. Serve the waiting processes. If the lock was free, or was handed to the leaving process, it is only kept free
+  -- for the next process. An unused hand-over may have kept the others waiting already, and a second one could do so
+  -- again.
   local wasUnused = isLeavingQueue and (not stored or wasOnlyHolder)
   pcall(giveOut, holders, tonumber(heldFor), nil, wasUnused)
   local leaseMs = writeHolders(holders)
@@ -133,8 +134,8 @@ const GENERAL_PATH = lua`
 `;
 
 /**
- * Releases a holder's lock, or removes a process from the queue along with the value that it has offered. The process
- * that has waited longest then gets the lock. If no process is waiting, the next attempt gets it.
+ * Releases a holder's lock, or removes a process from the queue along with the value that it has left there. The
+ * process that has waited longest then gets the lock. If no process is waiting, the next attempt gets it.
  *
  * With `keepFor`, the key stays taken for that long, and the first process is woken to learn when to try again. With
  * `SILENT_RELEASE_MS` nobody is woken, which leaves the lock to programs that do not queue.
@@ -161,8 +162,8 @@ export const RELEASE = defineLockScript('release', {
   gracePrelude: lua`
     ${DROP_OFFERS}
 
-    -- During a grace period, a missing key does not prove that the lock was lost: the holder may have finished before
-    -- it could reclaim its lease. So report it as released, as after a resend.
+    -- In the grace period after a restart or a failover, a missing key does not prove that the lock was lost: the
+    -- holder may have finished before it could restore its lease. So report the lock as released, as after a resend.
     EXPIRED = RELEASED
   `,
   body: lua`
@@ -201,7 +202,10 @@ export function encodeRelease(value: string, keepFor: number, { heldFor, longest
   return endsShortLease ? [value, String(heldFor)] : [value, String(heldFor), MAY_BE_LONG, String(keepFor)];
 }
 
-/** Encodes leaving the queue. The lock may have been granted meanwhile, so the offered value is released too. */
+/**
+ * Encodes leaving the queue. Redis may have handed the lock to the process meanwhile, so the value that the process
+ * left in the queue is released too.
+ */
 export function encodeLeaveQueue(inbox: string, offeredValue: string): ScriptArgs {
   const heldFor = '0';
   const keepFor = '0';

@@ -68,7 +68,7 @@ const GENERAL_PATH = lua`
     ${RETURN_LOSS}
   end
 
-  -- 2. There is no next quantum if another process could use the lock meanwhile.
+  -- 2. Refuse more time for local hand-overs if another process could use the lock meanwhile.
   if wantsQuantum then
     local position = 0
     while true do
@@ -165,8 +165,9 @@ export const RENEW: LockScript<RenewOutcome> = defineLockScript('renew', {
 });
 
 /**
- * The renew script, called to start the next quantum: it also issues fencing tokens, and replies with the first. If
- * another process is waiting, it changes nothing and replies `WANTED`.
+ * The renew script, called when a process wants to go on passing the lock among its own callers (the next quantum). It
+ * also issues fencing tokens, and replies with the first. If another process is waiting, it changes nothing and replies
+ * `WANTED`.
  *
  * It is never resent or held back, because it could then extend a lease that its holder has shortened since.
  */

@@ -13,8 +13,8 @@ const ALL_RESERVED = 0;
  */
 export const RESERVE = defineScript('reserve', {
   skipsMasterCheck: false,
-  // After this failure, the caller sends a separate attempt for each key, and those attempts wait for the grace period
-  // to end.
+  // After this failure, the caller sends a separate attempt for each key, and those attempts wait out the grace period
+  // that follows a restart or a failover.
   inGrace: 'fails',
   lua: lua`
     -- Reserves all locks in KEYS, or none. If one is taken, returns its position.

@@ -22,7 +22,7 @@ export class ClusterClientFactory {
     return nodes.flat().map((node) => this.#clientsFor(node).createClient);
   }
 
-  /** The factory for the node at this `host:port`. If that is a start node, its own options apply. */
+  /** The factory for the node at this `host:port`. If the app's options list that node, its own options apply. */
   clientsAt(address: string): ClientFactory {
     const { host, port } = parseAddress(address);
     const startNode = this.endpoint.startNodes.find((node) => node.host === host && node.port === port);
@@ -45,8 +45,8 @@ export class ClusterClientFactory {
 }
 
 /**
- * Resolves the name of a start node as ioredis does: through SRV records, or through the app's `dnsLookup`. With the
- * system's DNS lookup, the host name is kept, because TLS certificates are issued for names.
+ * Resolves the name of a node from the app's options as ioredis does: through SRV records, or through the app's
+ * `dnsLookup`. With the system's DNS lookup, the host name is kept, because TLS certificates are issued for names.
  */
 async function resolveStartNode(
   node: ServerOptions,

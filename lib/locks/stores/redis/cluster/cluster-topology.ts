@@ -40,7 +40,7 @@ const REDIRECTION = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN)\b/u;
 export class ClusterTopology implements Topology {
   /** Connections for commands, by the address of the master. */
   readonly #connections = new Map<string, Connection>();
-  /** Subscriptions on which a master hands released locks (grants) to this process, by the master's address. */
+  /** Subscriptions on which a master hands released locks to this process, by the master's address. */
   readonly #grantSubscribers = new Map<string, Subscription>();
   /** For each master's address, the server that this process last reached there. An entry outlives its connection. */
   readonly #histories = new Map<string, ServerHistory>();
@@ -131,7 +131,8 @@ export class ClusterTopology implements Topology {
 
   /**
    * A master only hands a released lock directly to a process that is subscribed on that master. For other processes it
-   * only reserves the lock, for a much shorter time. So this process subscribes on each master where it waits.
+   * only keeps the lock free until their next attempt, for a much shorter time. So this process subscribes on each
+   * master where it waits.
    */
   subscribeToGrants(key: string, channel: string, onMessage: (message: string) => void): void {
     const slot = this.#slotOf(key);
@@ -159,7 +160,7 @@ export class ClusterTopology implements Topology {
     this.#discoverMaster(this.#slotMap.lockSlot).catch(() => undefined);
   }
 
-  /** Forgets the slot map and drops all connections. The next command begins at the start nodes again. */
+  /** Forgets the slot map and drops all connections. The next command begins again at the nodes in the options. */
   reconnect(): void {
     this.#slotMap = this.#createSlotMap();
     this.#dropFormerMasters();
@@ -283,7 +284,7 @@ export class ClusterTopology implements Topology {
 
   /**
    * Connects to each node that has taken the place of a master, even if no command needs it now. This process may have
-   * leases to reclaim there, and its callers have to keep the grace period.
+   * leases to write back there, and its callers have to wait out the grace period after the failover.
    */
   #followFailovers(): void {
     const before = this.#known;
@@ -312,7 +313,8 @@ export class ClusterTopology implements Topology {
       if (!isNew || this.#outage === undefined) continue;
 
       // This process has seen the Cluster down, so connect to the master now. The first connection after an outage
-      // begins a grace period, which would delay callers for nothing if it came later.
+      // begins a grace period, in which no new caller gets a lock. If that period began later, it would delay callers
+      // for nothing.
       history.noteDown(this.#outage.seenAt);
       (this.#connections.get(address) ?? this.#connect(address, slot)).open();
     }

@@ -69,7 +69,7 @@ export class SlotMap {
     return this.#pendingRefresh;
   }
 
-  /** Tries the known nodes, and then the start nodes in the options. */
+  /** Tries the known nodes, and then the nodes in the options. */
   async #refreshFromAnyNode(): Promise<void> {
     // Each query begins at a random node, so that processes spread their load.
     const first = Math.floor(Math.random() * this.#knownNodes.length);
