@@ -8,7 +8,9 @@ export type AbortListener = (() => void) | { handleEvent(): void };
 export interface AbortSignalLike {
   readonly aborted: boolean;
   readonly reason: any;
-  /** Aborts when the caller's client has hung up. That only ends a wait for a holder, so a free key is still acquired. */
+  /**
+   * Aborts when the caller's client has hung up. That only ends a wait for a holder, so a free key is still acquired.
+   */
   readonly hangUp?: CancellationToken | undefined;
   addEventListener(type: 'abort', listener: AbortListener, options: { once: true }): void;
   removeEventListener(type: 'abort', listener: AbortListener): void;

@@ -48,7 +48,10 @@ export interface LockLostInit extends RedisLockErrorInit {
   readonly reason: LockLostReason;
   /** Makes the message more precise. */
   readonly detail?: LossDetail | undefined;
-  /** Why Redis did not renew the lock, the limit that was reached, or what a shutdown has cut off. It is appended to the message. */
+  /**
+   * Why Redis did not renew the lock, the limit that was reached, or what a shutdown has cut off. It is appended to the
+   * message.
+   */
   readonly failure?: string | undefined;
 }
 

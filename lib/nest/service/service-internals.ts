@@ -38,7 +38,9 @@ export interface RedisLockServiceInit {
 
 /** @internal The key templates that the module knows. */
 export interface TemplateRegistry {
-  /** @param method - a `LockedMethod`. The service cannot import that type, because the decorator builds on the service. */
+  /**
+   * @param method - a `LockedMethod`. The service cannot import that type, because the decorator builds on the service.
+   */
   addMethod(method: object): void;
 }
 

@@ -1,9 +1,10 @@
 /*
  * Finds the locked methods that are listeners, and keeps their lock errors from ending the process.
  *
- * Nest drops the promise of most listeners, so a rejection would be unhandled. A wrapper therefore logs each lock error,
- * and marks that rejection as handled. A caller that awaits the promise still gets the error. The app's own errors stay
- * unhandled, as they are without the lock. A queue does get its processor's errors, so processor-call.ts handles those.
+ * Nest drops the promise of most listeners, so a rejection would be unhandled. A wrapper therefore logs each lock
+ * error, and marks that rejection as handled. A caller that awaits the promise still gets the error. The app's own
+ * errors stay unhandled, as they are without the lock. A queue does get its processor's errors, so processor-call.ts
+ * handles those.
  *
  * The wrapper goes outside all other decorators, because each of them may return a promise of its own.
  */

@@ -9,8 +9,8 @@
  * 1. While the class is being defined, our proxy reports a temporary prototype that holds the metadata. The other Proxy
  *    inherits the metadata from there, and decorators further up can extend or copy it.
  * 2. A microtask later, the other Proxy gets its own copy, and the usual prototype is restored
- *    (../framework/reflection/replacement.ts explains why). Copying at app startup would be too late: Nest ignores a guard
- *    whose class it did not find in its first scan.
+ *    (../framework/reflection/replacement.ts explains why). Copying at app startup would be too late: Nest ignores a
+ *    guard whose class it did not find in its first scan.
  */
 import { types } from 'node:util';
 import type { ModulesContainer } from '@nestjs/core';

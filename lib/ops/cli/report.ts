@@ -1,7 +1,10 @@
 /** The exit codes, as docs/command-line.md describes them. */
 export const EXIT = {
   ok: 0,
-  /** The key is not locked, or there is no such job. As with `grep`, 1 means that the command worked and the answer is no. */
+  /**
+   * The key is not locked, or there is no such job. As with `grep`, 1 means that the command worked and the answer is
+   * no.
+   */
   free: 1,
   /** `check` has found a problem on the server, or `jobs --exit-code` a job in trouble. */
   problem: 1,

@@ -171,8 +171,8 @@ function checkLocation(connection: unknown, endpoint: Endpoint, source: string):
 }
 
 /**
- * ioredis sends no server name by itself, and a gateway needs one to find the server. Behind Sentinels and in a Cluster,
- * the options apply to other hosts too, so those have no default.
+ * ioredis sends no server name by itself, and a gateway needs one to find the server. Behind Sentinels and in a
+ * Cluster, the options apply to other hosts too, so those have no default.
  */
 function tlsOf({ host, tls }: RedisOptions, ofFlags: RedisOptions['tls'], flags: Flags): RedisOptions['tls'] {
   const given = ofFlags ?? tls;

@@ -36,8 +36,8 @@ export function startMetrics(meter: Meter): () => void {
     wait.record(message.waitedMs / 1_000, attributesOf(message, { outcome }));
   };
   const onHoldEnded = (message: LockReleasedMessage, outcome: string): void => {
-    // All events of one hold carry the same `keys` array, which identifies it. If a release finds that the lease is gone,
-    // both `released` and `lost` may be published. Only the first one records the duration.
+    // All events of one hold carry the same `keys` array, which identifies it. If a release finds that the lease is
+    // gone, both `released` and `lost` may be published. Only the first one records the duration.
     if (held.tryEnd(message.keys)) hold.record(message.heldMs / 1_000, attributesOf(message, { outcome }));
   };
 

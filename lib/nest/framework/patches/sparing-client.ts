@@ -2,9 +2,9 @@
  * Wraps a cache's node-redis or iovalkey client so that it does not see a lock module's keys. Clearing the cache
  * through that client then *spares* those keys.
  *
- * A lock's helper keys, such as its queue, are recognized by their names (see lib/locks/stores/redis/redis-keys.ts). The lock key
- * itself is recognized by its value. Its name is not enough: a cache key may also begin with the lock prefix, and with
- * `keyPrefix: ''` every key does.
+ * A lock's helper keys, such as its queue, are recognized by their names (see lib/locks/stores/redis/redis-keys.ts).
+ * The lock key itself is recognized by its value. Its name is not enough: a cache key may also begin with the lock
+ * prefix, and with `keyPrefix: ''` every key does.
  */
 import { isOwner } from '../../../locks/engine/lease/value-generator.js';
 import { permitsPrefixOf } from '../../../locks/engine/store/permits.js';

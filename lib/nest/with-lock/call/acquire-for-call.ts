@@ -52,8 +52,8 @@ export async function acquireForCall(
 }
 
 /**
- * Registers the method's templates, which the startup scan has missed if its class is not a provider. A key function has
- * no template, so its keys are checked for mistakes instead.
+ * Registers the method's templates, which the startup scan has missed if its class is not a provider. A key function
+ * has no template, so its keys are checked for mistakes instead.
  */
 export function noteCall(method: LockedMethod, { internals }: RedisLockService, key: Key): void {
   if (method.keys.text !== undefined) internals.templates?.addMethod(method);

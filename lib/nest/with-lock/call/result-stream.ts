@@ -10,7 +10,9 @@ import { listenForAbort, stopListening } from '../../../util/abort-listeners.js'
 import { ignoreFailure } from '../../framework/reflection/thenable.js';
 import type { LockedMethod } from '../method/locked-method.js';
 
-/** A stream of Node, or of a package such as readable-stream, streamx or minipass. Each has only some of the members. */
+/**
+ * A stream of Node, or of a package such as readable-stream, streamx or minipass. Each has only some of the members.
+ */
 export type NodeStream = EventEmitter & Partial<Omit<Duplex, keyof EventEmitter>>;
 
 export type ResultStream = NodeStream | ReadableStream | WritableStream;

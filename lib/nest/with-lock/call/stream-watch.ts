@@ -8,8 +8,8 @@ import type { LockedMethod } from '../method/locked-method.js';
 import { failStream, isNodeStream, type NodeStream, type ResultStream } from './result-stream.js';
 
 /**
- * How long a stream may have no reader. This equals the default `ttl`, so a dropped stream blocks its key for as long as
- * a crashed process would. It does not follow a shorter `ttl`, because `ttl` never limits work.
+ * How long a stream may have no reader. This equals the default `ttl`, so a dropped stream blocks its key for as long
+ * as a crashed process would. It does not follow a shorter `ttl`, because `ttl` never limits work.
  */
 const MAX_UNREAD_MS = 30_000;
 
@@ -31,7 +31,8 @@ const watches = new WeakMap<ResultStream, StreamWatch>();
  *   source open then, so the watch destroys it, as `pipeline()` would;
  * - has had no reader for `MAX_UNREAD_MS`. The watch fails it, so that a late reader cannot run it without its lock.
  *
- * A slow reader keeps the lock, however long it pauses. The watch never reads, and never handles the stream's own errors.
+ * A slow reader keeps the lock, however long it pauses. The watch never reads, and never handles the stream's own
+ * errors.
  */
 export function watchStream(method: LockedMethod, stream: ResultStream, onOver: () => void): void {
   const watch = watches.get(stream) ?? new StreamWatch(method.target, stream);

@@ -47,8 +47,8 @@ export interface ChainOwner {
 }
 
 /**
- * The rest of a request, as our interceptor sees it: inner interceptors, the pipes and the method. Nest offers that as
- * an Observable, whose result would go straight to the client. This class splits it into two steps, `run()` and
+ * The rest of a request, as our interceptor sees it: inner interceptors, the pipes and the method. Nest provides that
+ * as an Observable, whose result would go straight to the client. This class splits it into two steps, `run()` and
  * `respond()`, so that the lock can be released in between.
  */
 export class Chain implements Unsubscribable {
@@ -230,8 +230,8 @@ export class Chain implements Unsubscribable {
   // Special cases
 
   /**
-   * Ends the chain once its emitted promises have settled. Outer interceptors still receive a promise itself and not its
-   * value, as they would without `@WithLock()`.
+   * Ends the chain once its emitted promises have settled. Outer interceptors still receive a promise itself and not
+   * its value, as they would without `@WithLock()`.
    */
   async #endAfter(last: unknown, result: ChainResult): Promise<void> {
     // `#sendIfChainGoesOn()` has queued a microtask that would send the last value before the lock is released.
@@ -271,9 +271,10 @@ export class Chain implements Unsubscribable {
   }
 
   /**
-   * Logs the error of a promise that an inner interceptor or the method emitted, if Nest may never await that
-   * promise. Node would normally report an unhandled rejection, but our own `await` in `#track()` prevents that.
-   * Whether Nest awaits it for a message depends on its version and on the outer interceptors, so that is always logged.
+   * Logs the error of a promise that an inner interceptor or the method emitted, if Nest may never await that promise.
+   * Node would normally report an unhandled rejection, but our own `await` in `#track()` prevents that. For a message,
+   * the error is always logged: whether Nest awaits the promise depends on the Nest version and on the outer
+   * interceptors.
    */
   #logUnlessAwaited(error: unknown): void {
     const log = (): void => lockLog.callbackFailed(this.method.target, error);

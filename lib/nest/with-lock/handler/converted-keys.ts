@@ -57,9 +57,9 @@ export function convertedKeysOf(
 }
 
 /**
- * Whether the pipe's result can be the raw value in another form. It is not if the pipe has dropped the value, or has
- * used it to load an entity or a list. A list only counts if the raw value is a list too, or a string with enough
- * comma-separated items, as for `ParseArrayPipe`.
+ * Whether the pipe's result can be the raw value in another form. That is not the case if the pipe has dropped the
+ * value, or has used it to load an entity or a list. A list only counts if the raw value is a list too, or a string
+ * with enough comma-separated items, as for `ParseArrayPipe`.
  */
 function isSpellingOf(raw: unknown, piped: unknown): boolean {
   if (!isKeyValue(piped)) return false;

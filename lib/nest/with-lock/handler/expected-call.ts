@@ -37,7 +37,7 @@ export class ExpectedCall implements ScopeMarker {
 }
 
 /**
- * Creates the marker by which the method's proxy finds `calls`.
+ * Creates the async context entry by which the method's proxy finds `calls`.
  *
  * @param calls - one for each `@WithLock()` on the method, the topmost first.
  */

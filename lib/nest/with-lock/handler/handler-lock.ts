@@ -96,8 +96,8 @@ export class HandlerLock {
    * Also locks the keys that the templates give for the values from the pipes. Returns `undefined` if the request holds
    * them all.
    *
-   * If one of them is taken, its holder may be waiting for a key of this request. So the request then gives up its
-   * lock, and those of the decorators below it, and waits for all spellings together.
+   * If one of those keys is taken, its holder may be waiting for a key of this request. So the request then gives up
+   * its lock and the locks of the decorators below this one, and waits for all spellings together.
    */
   addConvertedKeys(
     chain: Chain,
@@ -138,7 +138,7 @@ export class HandlerLock {
 
   /**
    * Ties the lock to the transactions that the method may use. A lock that was acquired before the pipes ran does not
-   * know them yet: they may be among the arguments, or have been opened since.
+   * know those transactions yet: they may be among the arguments, or have been opened since.
    */
   keepForTransactions({ execution }: Chain, args: readonly unknown[]): void {
     const { lock } = this.#state;
@@ -219,7 +219,8 @@ export class HandlerLock {
     // If the lock was already decided after the pipes, this call is a retry. Its arguments may need different keys.
     if (state.stage === 'after pipes') return state.lock !== undefined && this.#hasKeysFor(state.lock, context);
 
-    // The key function could not read the arguments before the pipes. Check that it returns the same key with them.
+    // The key was computed before the pipes ran, when the method's arguments did not exist yet. Call the key function
+    // again with the real arguments, and check that the key is the same.
     const isConfirmed = this.#provisionalKey?.tryConfirm(context) === true;
     if (isConfirmed) this.#state = { ...state, stage: 'after pipes' };
     return isConfirmed;
@@ -245,8 +246,8 @@ function asClientRequest<T>(execution: ExecutionContext, acquire: () => T): T {
   const isUnmarked = currentRequest() === undefined && hasWaitingClient(execution);
   if (!isUnmarked) return acquire();
 
-  // During a shutdown, Nest may close a microservice's transport before our grace period has begun. A response after
-  // that would be lost, so RPC requests are marked, and a shutdown ends their wait early.
+  // During a shutdown, Nest may close a microservice's transport before the module begins to wait for running calls. A
+  // response after that would be lost. So tell the shutdown to end the wait of an RPC request early.
   const connection = execution.getType() === 'rpc' ? 'is cut off soon' : 'stays connected';
   return runWithMarker(new RequestMarker(connection), acquire);
 }

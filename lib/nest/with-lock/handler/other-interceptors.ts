@@ -39,8 +39,8 @@ export const expectAgainInterceptor: NestInterceptor = { intercept: expectAgain 
 /**
  * Runs the handler in its own request's async context, even if an interceptor has queued or retried it.
  *
- * Each subscription creates a new `ExpectedCall`, which links one method call to the request. Retries cannot share that
- * object, because it is single-use and they may overlap.
+ * Each subscription creates a new `ExpectedCall`, which links one method call to the request. That object is single-use
+ * and retries may overlap, so they cannot share one.
  */
 export function expectAgain(execution: Execution, next: CallHandler): Observable<unknown> {
   return new Observable((subscriber) => {

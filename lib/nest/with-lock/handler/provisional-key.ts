@@ -72,7 +72,7 @@ export class ProvisionalKey {
     }
   }
 
-  /** True if the real arguments produce the same key as was computed without them, before the pipes. */
+  /** True if the key from the real arguments equals the key that was computed before the pipes. */
   tryConfirm(context: LockKeyContext): boolean {
     const { method, service } = this;
     try {
@@ -129,7 +129,10 @@ export function trySkipFallback(method: LockedMethod, execution: ExecutionContex
   }
 }
 
-/** True if `key` depends on the method's arguments. To find out, this calls the key function again without them. */
+/**
+ * True if `key` depends on the method's arguments. To find out, this calls the key function again without the
+ * arguments.
+ */
 function comesFromArguments(method: LockedMethod, context: LockKeyContext, key: Key): boolean {
   // Do not reuse the key from before the pipes. It may differ just because time passed or a pipe changed the request.
   const keyWithoutArguments = method.keys.keysOf({ ...context, args: missingArguments() });

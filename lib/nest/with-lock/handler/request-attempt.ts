@@ -52,9 +52,9 @@ export class RequestAttempt implements ChainOwner {
     if (this.#position + 1 < calls.length) return this.fromCall(this.#position + 1);
 
     keepForOtherInterceptors(execution, calls);
-    // The marker tells the method's proxy that a call comes from Nest, which calls the method in the async context of
-    // `next.handle()`. Only that call gets the marker, not the subscription. Otherwise the outer interceptors would
-    // inherit it, and their own calls of the method would be mistaken for Nest's.
+    // Nest calls the method in the async context of `next.handle()`. A marker in that context tells the method's proxy
+    // that the call comes from Nest. Only `next.handle()` gets the marker, not the subscription. Otherwise the outer
+    // interceptors would inherit the marker, and their own calls of the method would be mistaken for Nest's.
     return runWithMarker(expectationOf(calls), () => next.handle());
   }
 }

@@ -4,8 +4,8 @@
 const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/giu;
 
 /**
- * A word of at least 16 hexadecimal digits, which is a 64-bit ID. A case-sensitive ID in base 62 has that form less than
- * once in 10 million times.
+ * A word of at least 16 hexadecimal digits, which is a 64-bit ID. A case-sensitive ID in base 62 has that form less
+ * than once in 10 million times.
  */
 const LONG_HEX = /(?<![\da-zA-Z])(?:0[xX])?[\da-fA-F]{16,}(?![\da-zA-Z])/gu;
 

@@ -149,7 +149,8 @@ function isMisspelt(literals: Literals, key: string): boolean {
     const mayHaveHashTag = text.includes(':') || beginsWithValue;
     const untagged = mayHaveHashTag ? text.replace(HASH_TAG, '$1') : text;
     const [value = ''] = mayHaveMoreSegments && index === length - 1 ? untagged.split(NEXT_SEGMENT, 1) : [untagged];
-    // Allow colons between segments. `order:7:items` is usually a different kind of key, and not a misspelt `order:{0}`.
+    // Allow colons between segments. `order:7:items` is usually a different kind of key, and not a misspelt
+    // `order:{0}`.
     const segments = value.replace(/^:(?!\s|\/\/)/u, '').split(NEXT_SEGMENT);
     return !segments.every((segment) => isEscaped([segment, separator]));
   });

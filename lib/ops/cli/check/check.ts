@@ -14,10 +14,13 @@ import { checkLocking, checkScripts, checkWakeUps } from './lock-checks.js';
 import { checkQuarantine, readMember, UNKNOWN_MEMBER } from './quarantine-checks.js';
 import * as server from './server-checks.js';
 
-/** All checks end after this long, however slowly a server replies. */
+/** The time limit for the whole `check` command. A check that still awaits a reply by then is reported as failed. */
 const TIME_LIMIT_MS = 9_000;
 
-/** This is not a problem, because the app may well use the same URL as a node of its Cluster. */
+/**
+ * The finding for a URL that points to one Cluster node. It is only a warning, because the app may well list the same
+ * URL among the nodes of its Cluster.
+ */
 const PART_OF_CLUSTER = warning(
   'role',
   'The URL points to a Cluster node that does not serve all locks. If your app uses it as a single server, locks fail.',

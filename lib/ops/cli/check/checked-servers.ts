@@ -6,7 +6,10 @@ import { findMasters } from '../cluster/masters.js';
 import type { ProbedServer } from '../probe.js';
 import type { Target } from '../target.js';
 
-/** One server that is checked. Its `key` is random, so no app uses it. On a Cluster, this server has its slot. */
+/**
+ * One server that is checked. Its `key` is random, so no app uses it. On a Cluster, the key is in one of this server's
+ * slots.
+ */
 export interface CheckedServer extends ProbedServer {
   readonly name: string;
 }

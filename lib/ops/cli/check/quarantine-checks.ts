@@ -34,8 +34,8 @@ export async function readMember(probe: Probe): Promise<MemberFacts> {
   const shortens = false;
 
   // A server that has restarted from a snapshot must be quarantined. An app arranges that when it connects, by deleting
-  // the server's marker. If no app has connected yet, this check would report the server as ready, and the operator
-  // might restart the next one too early. So delete the marker here too.
+  // the key with the server's node ID. If no app has connected yet, this check would report the server as ready, and
+  // the operator might restart the next one too early. So delete that key here too.
   await probe.run(DROP_RESTORED_MARKER, [marker]).catch(() => undefined);
 
   const [stored, state] = await Promise.all([
