@@ -8,7 +8,6 @@ import { text } from 'node:stream/consumers';
 import { table } from '../../../test/support/markdown.mjs';
 import { readOptions } from '../../../test/support/options.mjs';
 import { installClones, prepare, startServer } from '../prepare.mjs';
-import { median } from '../statistics.mjs';
 import { Worker } from '../worker-process.mjs';
 import { instructionsOf, startCounting, underCallgrind } from './callgrind.mjs';
 import { SCENES } from './scenes.mjs';
@@ -21,10 +20,10 @@ const MEASURES = {
   redis: { title: 'Instructions in Redis', count: countInRedis },
 };
 
-const RUNS_TO_WARM_UP = 4_000;
-/** V8 now and then compiles a function late. The median of a few batches leaves that out. */
-const BATCHES = 5;
-const RUNS_PER_BATCH = 400;
+const RUNS_TO_WARM_UP = 6_000;
+/** Timers and late compilations only ever add work, so the batch with the lowest count is the one that is reported. */
+const BATCHES = 4;
+const RUNS_PER_BATCH = 1_000;
 /** Under Callgrind, an app takes a minute to start on a busy machine. */
 const LIMIT_MS = 600_000;
 /**
@@ -50,7 +49,7 @@ const agent = new Agent({ keepAlive: true });
  */
 async function withApp({ name, scene, measure }, { binary, execPath, youngMb = 1 }, use) {
   const { route, size = 1 } = SCENES[scene];
-  const redis = await startServer({ binary });
+  const redis = await startServer({ binary, settings: ['hz 1', 'dynamic-hz no'] });
   const flags = [...REPEATABLE, `--min-semi-space-size=${youngMb}`, `--max-semi-space-size=${youngMb}`];
   const app = new Worker('counts/app.mjs', [name, redis.url, measure], {
     execPath,
@@ -99,7 +98,7 @@ async function growthOf(readCounter, run) {
     count = await readCounter();
     growths.push((count - before) / times);
   }
-  return median(growths);
+  return Math.min(...growths);
 }
 
 function countCalls(subject) {
@@ -131,8 +130,9 @@ function countBytes(subject) {
 
 function countInApp(subject) {
   return withApp(subject, { execPath: underCallgrind(process.execPath, 'node') }, async ({ app, run }) => {
-    await warmUp(run);
+    // Counting slows the app down, so it takes other paths, and V8 optimizes it anew. The warm-up has to cover that.
     await startCounting(app.pid);
+    await warmUp(run);
     return growthOf(() => instructionsOf(app.pid), run);
   });
 }
@@ -140,8 +140,8 @@ function countInApp(subject) {
 async function countInRedis(subject) {
   const { requireRedisServer } = await import('../../redis-server/provide-redis-server.ts');
   return withApp(subject, { binary: underCallgrind(requireRedisServer(), 'redis-server') }, async ({ redis, run }) => {
-    await run(RUNS_PER_BATCH);
     await startCounting(redis.pid);
+    await run(RUNS_PER_BATCH);
     return growthOf(() => instructionsOf(redis.pid), run);
   });
 }
