@@ -37,7 +37,7 @@ type Enqueue = <T>(request: WaitRequest<T>) => Promise<T>;
 interface MultiKeyRequest {
   readonly keys: readonly [string, ...string[]];
   readonly options: WaitOptions & HoldOptions;
-  /** The options for each key. Its lease has to last while the caller waits for the others, even with `renew: false`. */
+  /** The options for each key, whose lease must last during the wait for the others, even with `renew: false`. */
   readonly keyOptions: WaitOptions;
   /** When the call began, by `steadyNow()`. */
   readonly requestedAt: number;

@@ -77,8 +77,10 @@ const PROBLEMS = logAt('warn', {
     'Hold the lock for less time, use a narrower key, or move the work to a job queue.',
   serverChanged: ({ kept, lost, unknown, graceMs, isCertain }: ReclaimReport) =>
     `Redis ${isCertain ? 'has' : 'may have'} restarted or failed over. ` +
-    `This process kept ${kept} of its ${kept + lost + unknown} locks. ` +
-    (unknown > 0 ? `Redis has not replied for ${unknown} of them, whose next renewal decides. ` : '') +
+    (unknown === 0
+      ? `This process kept ${kept} of its ${kept + lost} locks. `
+      : `It has not replied for ${unknown} of this process's locks, whose next renewal decides. ` +
+        `Of the others, ${kept} were kept and ${lost} were lost. `) +
     (graceMs > 0
       ? `New locks waited ${graceMs} ms, so that holders could reclaim theirs.`
       : 'It reconnected too late to reclaim a lock that Redis had lost.'),

@@ -6,11 +6,18 @@ import type { TrackedTransaction } from './tracked-transaction.js';
  *
  * A *client* is an object that opens transactions, such as a `DataSource` or a pool. A *handle* is an object that runs
  * queries in a transaction, such as a `tx` or a session. An adapter only picks the methods to hook. The hooks
- * themselves come from three shared files:
+ * themselves are shared:
  *
- * - callback-marks.ts, for a method that runs a callback in a transaction
- * - start-marks.ts, for the methods with which an app opens a transaction by hand
- * - handles.ts, for a handle's queries, its commit and its end
+ * | The method                               | Its hook                              | From              |
+ * |------------------------------------------|---------------------------------------|-------------------|
+ * | a client's, which runs a callback        | `runsCallback()`                      | callback-marks.ts |
+ * | a client's, which opens one by hand      | `startsByHand()`                      | start-marks.ts    |
+ * | a handle's, which sends a query          | `sends()`                             | handles.ts        |
+ * | a handle's commit                        | `[ends(), commits(howToRollBack)]`    | handles.ts        |
+ * | a handle's rollback                      | `[ends(), rollsBack]`                 | handles.ts        |
+ *
+ * The first two call the adapter with the new handle. The adapter then calls `link()` with that handle, its transaction
+ * and the other three hooks. Hook each way to send a query: a transaction only keeps a lock whose work has sent one.
  *
  * Any member may throw, because a value may be a mock, or of an unrelated class with the same method names.
  */

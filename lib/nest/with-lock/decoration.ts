@@ -46,7 +46,8 @@ export function describeLock(
   // If the app has not imported the lock module, Nest's "can't resolve dependencies" error prints the name of this
   // property. So the name tells the user how to fix the error.
   const serviceProperty = Symbol(
-    `${decorator} on ${name}: import RedisLockModule.forRoot(), or in a unit test RedisLockTestingModule.forRoot()`,
+    `${decorator} on ${name}: import RedisLockModule.forRoot(), or in a unit test RedisLockTestingModule.forRoot(), ` +
+      'from the same copy of nestjs-redis-lock as the decorator',
   );
   Inject(getRedisLockToken(policy.name))(prototype, serviceProperty);
 
