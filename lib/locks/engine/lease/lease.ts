@@ -316,7 +316,7 @@ export class Lease implements HeldLease {
   }
 
   #scheduleRetry(): void {
-    // The current timer may be about to report that the lease has expired. So check `isHeld` before replacing it.
+    // The timer that is replaced here may be about to report the lease's expiry. Reading `isHeld` reports it instead.
     if (this.isHeld) this.#scheduleTimer(this.#tracker.nextRetryAt(this.#context.clock.now()));
   }
 

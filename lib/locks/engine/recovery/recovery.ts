@@ -86,8 +86,8 @@ export class Recovery implements LeaseRecovery {
   }
 
   /**
-   * Milliseconds until the latest grace period ends: on the key's server, or on any other that this process has seen
-   * change. Negative after its end, and `-Infinity` if there was none.
+   * Milliseconds until the latest grace period after a restart or a failover ends. It counts the key's server, and any
+   * other server of this process. Negative after that end, and `-Infinity` if there was no such period.
    */
   latestGraceEndsIn(key: string): number {
     return Math.max(this.graceEndsIn(key), this.#latestGraceEndsAt - steadyNow(this.context.clock));

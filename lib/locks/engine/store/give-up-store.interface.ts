@@ -16,11 +16,14 @@ export const LIST_LIMITS = { recent: 10, suspects: 1_000 } as const;
 
 export type ListName = keyof typeof LIST_LIMITS;
 
-/** What one process adds to a lock's note. */
+/** What one process adds to a lock's note: the count in the store of callers that have stopped waiting for it. */
 export interface GiveUpNote {
   /** How many callers have given up since the process's last note. */
   readonly callers: number;
-  /** How many ms ago the first of them gave up. If the hold began after that, the note counts nobody. */
+  /**
+   * How many ms ago the first of them gave up. If the present holder got the lock after that, none of them is counted,
+   * because they may all have waited for the previous holder.
+   */
   readonly agoMs: number;
   /**
    * How many listeners are waiting. Each note reports the same listeners again, so they are not added up. The count of

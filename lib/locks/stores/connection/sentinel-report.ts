@@ -87,8 +87,9 @@ export function sentinelsToAsk(seeds: readonly string[], known: readonly Sentine
   const informedSeeds = known.filter((each) => seeds.includes(each.address) && !each.isDown && reachesPeer(each));
   const trustedReports = informedSeeds.length > 0 ? reportsOf(informedSeeds) : reports;
 
-  // After a partition or a restart, a trusted report may omit a Sentinel. So keep a Sentinel if its own report and a
-  // trusted one list a common member. Seeds are ignored here, because a group that a seed has left still lists it.
+  // After a partition or a restart, the `trustedReports` may omit a Sentinel that still belongs to the group. So keep a
+  // Sentinel if its own report shares a member with one of them. A configured Sentinel (a seed) does not count as such
+  // a member: it may have moved to another group, and its former group would still list it.
   const isDiscovered = (address: string): boolean => !seeds.includes(address);
   const group = new Set(trustedReports.flatMap(membersOf).filter(isDiscovered));
   const kept = reports.filter((report) => membersOf(report).some((address) => group.has(address)));

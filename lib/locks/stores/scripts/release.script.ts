@@ -52,7 +52,8 @@ const FAST_PATHS = lua`
     for _, entry in ipairs(entriesBehind) do redis.pcall('PUBLISH', entry, key) end
   end
 
-  -- Fast path: the first process wants the lock alone, can be handed the lock, and listens. So hand it over.
+  -- Fast path: hand the lock to the first process in the queue. That works if the process wants an exclusive lock, has
+  -- left its value in the queue, and is subscribed to its channel.
   ${DECLARE_GRANTED}
   if isPlainRelease then
     -- These two commands fail if another program has stored its data in their keys.

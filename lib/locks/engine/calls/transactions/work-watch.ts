@@ -123,8 +123,9 @@ export class WorkWatch {
   /** The works that the running code is a part of. */
   #runningWorks(locks: readonly LockHandle[]): Work[] {
     const scoped = locks.flatMap(({ claims }) => claims.flatMap((claim) => this.workOf(claim) ?? []));
-    // If a helper function awaits something and then calls `acquire()`, the helper's caller does not inherit the
-    // `ManualHolder`. So the holder only has to match for a call that may be outside the transaction.
+    // `acquire()` marks its caller's async context with a `ManualHolder`. That mark can be missing here, as when a
+    // helper function has awaited something before it called `acquire()`. So the mark is only required if it is
+    // uncertain whether the lock was acquired in this transaction.
     const manual = [...this.#manualWorks].filter(
       ({ standing, holder }) => standing.isCertain || holder === ManualHolder.current,
     );

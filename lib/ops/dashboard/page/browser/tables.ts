@@ -30,7 +30,7 @@ export const unfolded = new Set<string>();
 
 export const showsTicks = (): boolean => document.querySelector<HTMLInputElement>('#ticks')?.checked ?? false;
 
-/** A table starts with a few rows, so that the next one stays within reach. The server sends the urgent rows first. */
+/** A table first shows only a few rows, to keep the table below it close. The server sends the urgent rows first. */
 const foldedLength = (id: TableId): number => (NARROW.matches ? { jobs: 2, locks: 3 }[id] : 12);
 
 export const shownOf = <Row>(id: TableId, rows: readonly Row[]): readonly Row[] =>
