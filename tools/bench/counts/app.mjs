@@ -10,7 +10,7 @@ import { SCENES } from './scenes.mjs';
 
 const [name, url, measure] = process.argv.slice(2);
 const inspector = new Session();
-// V8 only counts the calls of functions that it compiles from now on, and no longer optimizes them.
+// V8 only counts the calls of functions that it compiles from now on.
 if (measure === 'calls') {
   inspector.connect();
   await inspector.post('Profiler.enable');

@@ -12,7 +12,7 @@ import { Worker } from '../worker-process.mjs';
 import { instructionsOf, startCounting, underCallgrind } from './callgrind.mjs';
 import { SCENES } from './scenes.mjs';
 
-/** Each measure has its own process, because counting calls switches V8's optimizer off. */
+/** Each measure has its own processes, because counting one thing adds to the others. */
 const MEASURES = {
   calls: { title: 'Calls in the package', count: countCalls },
   bytes: { title: 'Allocated bytes', count: countBytes },
@@ -20,17 +20,16 @@ const MEASURES = {
   redis: { title: 'Instructions in Redis', count: countInRedis },
 };
 
-const RUNS_TO_WARM_UP = 6_000;
 /** Timers and late compilations only ever add work, so the batch with the lowest count is the one that is reported. */
-const BATCHES = 4;
+const BATCHES = 3;
 const RUNS_PER_BATCH = 1_000;
 /** Under Callgrind, an app takes a minute to start on a busy machine. */
 const LIMIT_MS = 600_000;
 /**
- * Without `--predictable`, V8's threads and hash seeds differ from process to process. V8's last optimizer, TurboFan, is
- * still compiling after 20,000 requests, which would count too. So the code stays in the tier before it.
+ * Without `--predictable`, V8's threads and hash seeds differ from process to process. Its optimizers are off, because what
+ * they have compiled depends on the timing: with them, two equal builds differed by up to 10 %.
  */
-const REPEATABLE = ['--predictable', '--no-turbofan', '--initial-old-space-size=1000'];
+const REPEATABLE = ['--predictable', '--no-maglev', '--no-turbofan', '--initial-old-space-size=1000'];
 
 const namesOf = (things) => ({ takes: 'NAMES', names: Object.keys(things), default: Object.keys(things).join(',') });
 const options = readOptions({
@@ -84,12 +83,10 @@ async function request(url, firstId, times) {
   }
 }
 
-async function warmUp(run) {
-  for (let runs = 0; runs < RUNS_TO_WARM_UP; runs += RUNS_PER_BATCH) await run(RUNS_PER_BATCH);
-}
-
-/** Resolves with how much the counter grows in one run. */
+/** Warms up with one batch, and resolves with how much the counter then grows in one run. */
 async function growthOf(readCounter, run) {
+  await run(RUNS_PER_BATCH);
+
   const growths = [];
   let count = await readCounter();
   for (let batch = 0; batch < BATCHES; batch += 1) {
@@ -122,17 +119,12 @@ function listFunctions(functions, times) {
 
 function countBytes(subject) {
   // V8 counts an object again when the garbage collector moves it. A large young generation makes that rare.
-  return withApp(subject, { youngMb: 64 }, async ({ app, run }) => {
-    await warmUp(run);
-    return growthOf(() => app.ask('bytes'), run);
-  });
+  return withApp(subject, { youngMb: 64 }, ({ app, run }) => growthOf(() => app.ask('bytes'), run));
 }
 
 function countInApp(subject) {
   return withApp(subject, { execPath: underCallgrind(process.execPath, 'node') }, async ({ app, run }) => {
-    // Counting slows the app down, so it takes other paths, and V8 optimizes it anew. The warm-up has to cover that.
     await startCounting(app.pid);
-    await warmUp(run);
     return growthOf(() => instructionsOf(app.pid), run);
   });
 }
@@ -141,7 +133,6 @@ async function countInRedis(subject) {
   const { requireRedisServer } = await import('../../redis-server/provide-redis-server.ts');
   return withApp(subject, { binary: underCallgrind(requireRedisServer(), 'redis-server') }, async ({ redis, run }) => {
     await startCounting(redis.pid);
-    await run(RUNS_PER_BATCH);
     return growthOf(() => instructionsOf(redis.pid), run);
   });
 }
