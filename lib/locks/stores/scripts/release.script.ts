@@ -53,7 +53,7 @@ const FAST_PATHS = lua`
   end
 
   -- Fast path: hand the lock to the first process in the queue. That works if the process wants an exclusive lock, has
-  -- left its value in the queue, and is subscribed to its channel.
+  -- left its value in the queue, and listens on its channel.
   ${DECLARE_GRANTED}
   if isPlainRelease then
     -- These two commands fail if another program has stored its data in their keys.
