@@ -1,11 +1,22 @@
 // The default catchUp on real servers: it never repeats a tick, and loses none if only the app or only Redis restarts.
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { Cron } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { eventually } from '../../support/eventually.js';
+import { Listening } from '../../support/listen.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
-import { Fleet, modulesOn, NAME, nextTick, stopAll, type LockModules, type Replica } from './support/fleet.js';
+import {
+  Fleet,
+  lastTick,
+  modulesOn,
+  NAME,
+  nextTick,
+  stopAll,
+  type LockModules,
+  type Replica,
+} from './support/fleet.js';
 
 /** Where the locks are, and how that store loses its latest writes. */
 interface Store {
@@ -159,4 +170,45 @@ it('a replica that has waited for Redis runs its tick, although a new replica fi
 
   expect(fleet.outcomes).toContain('succeeded');
   expect(fleet.runs).toEqual([fleet.replicas[0]]);
+});
+
+describe('a tick does not outlive its app', () => {
+  /** Returns the job events up to the end of the event-loop turn in which the shutdown ends. */
+  async function jobEventsAfterShutdown(fleet: Fleet, events: Listening): Promise<unknown[]> {
+    await stopAll(fleet);
+    await setImmediate();
+    return events.on('job');
+  }
+
+  it('if it waits for a replica that may have seen it run', async () => {
+    const due = lastTick() - 2_000;
+    const redis = await startRedis();
+    const fleet = new Fleet(modulesOn(redis.url), { module: { catchUpDelay: 0 } });
+
+    const events = new Listening();
+    const { locks } = await withOneDate(fleet, due);
+    await eventually(() => events.on('released').some(({ keys }) => keys[0] === 'reminder'));
+    // After the release, the tick reads its record and goes to sleep. Replies arrive in order, so these two come later.
+    await locks.lastRun('reminder');
+    await locks.lastRun('reminder');
+
+    expect(await jobEventsAfterShutdown(fleet, events)).toMatchObject([{ due }]);
+  });
+
+  it('if it waits for the end of a grace period', async () => {
+    const redis = await startRedis();
+    const fleet = new Fleet(modulesOn(redis.url));
+    const { locks, fire } = await fleet.add();
+    await locks.lastRun(NAME);
+
+    const events = new Listening();
+    await redis.kill();
+    await eventually(() => events.on('backend-down').length > 0);
+    await redis.restart();
+    await eventually(() => events.on('backend-up').length > 0);
+    const due = lastTick();
+    void fire(due);
+
+    expect(await jobEventsAfterShutdown(fleet, events)).toMatchObject([{ due }]);
+  });
 });
