@@ -79,11 +79,11 @@ const PROBLEMS = logAt('warn', {
     `Redis ${isCertain ? 'has' : 'may have'} restarted or failed over. ` +
     (unknown === 0
       ? `This process kept ${kept} of its ${kept + lost} locks. `
-      : `It has not replied for ${unknown} of this process's locks, whose next renewal decides. ` +
-        `Of the others, ${kept} were kept and ${lost} were lost. `) +
+      : `This process kept ${kept} and lost ${lost} of its ${kept + lost + unknown} locks. ` +
+        `Redis has not replied for the remaining ${unknown}. `) +
     (graceMs > 0
       ? `New locks waited ${graceMs} ms, so that holders could reclaim theirs.`
-      : 'It reconnected too late to reclaim a lock that Redis had lost.'),
+      : 'This process reconnected too late to reclaim a lock that Redis had lost.'),
   wakeUpsRefused: (refusal: Error) =>
     `Redis refuses SUBSCRIBE or PUBLISH (${refusal.message}), so waiting callers have to poll. ` +
     wakeUpRemedyFor(refusal),

@@ -2,6 +2,7 @@
 // The header of with-lock.decorator.ts shows how the proxy and the interceptor work together.
 import { Inject, UseInterceptors } from '@nestjs/common';
 import { MAX_LABEL_LENGTH } from '../../api/constants.js';
+import { printValue } from '../../api/errors/print-value.js';
 import { RedisLockOptionsError } from '../../api/errors/redis-lock-options.error.js';
 import type { WithLockOptions } from '../../api/interfaces/with-lock-options.interface.js';
 import { freezeChecked } from '../../locks/options/lock-options.js';
@@ -45,10 +46,7 @@ export function describeLock(
 
   // If the app has not imported the lock module, Nest's "can't resolve dependencies" error prints the name of this
   // property. So the name tells the user how to fix the error.
-  const serviceProperty = Symbol(
-    `${decorator} on ${name}: import RedisLockModule.forRoot(), or in a unit test RedisLockTestingModule.forRoot(), ` +
-      'from the same copy of nestjs-redis-lock as the decorator',
-  );
+  const serviceProperty = Symbol(`${decorator} on ${name}: ${adviceToImport(policy.name)}`);
   Inject(getRedisLockToken(policy.name))(prototype, serviceProperty);
 
   return {
@@ -126,4 +124,11 @@ export function requireLockableMethod({
 /** The `Symbol.toStringTag` of a method, such as `AsyncFunction`. A proxy has the tag of its target. */
 export function kindOf(original: object): string {
   return String((original as { [Symbol.toStringTag]?: unknown })[Symbol.toStringTag]);
+}
+
+/** Only the unnamed service is injected by its class, so only that one has to come from this copy of the package. */
+function adviceToImport(serviceName: string | undefined): string {
+  const forRoot = serviceName === undefined ? 'forRoot()' : `forRoot({ name: ${printValue(serviceName)} })`;
+  const advice = `import RedisLockModule.${forRoot}, or in a unit test RedisLockTestingModule.${forRoot}`;
+  return serviceName === undefined ? `${advice}, from the same copy of nestjs-redis-lock as the decorator` : advice;
 }

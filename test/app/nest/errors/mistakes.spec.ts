@@ -130,6 +130,24 @@ it.each<[string, string, () => unknown]>([
   expect(error.message).toContain(method);
 });
 
+it('the error for a named service that the app lacks shows an import that works', async () => {
+  @Injectable()
+  class Stock {
+    @WithLock('stock', { name: 'stock' })
+    async count(): Promise<number> {
+      return 7;
+    }
+  }
+  const startWith = (options: { name?: string }) =>
+    startModule({ imports: [RedisLockTestingModule.forRoot(options)], providers: [Stock] });
+
+  const { message } = await rejection(startWith({}));
+  const [, name = ''] = /forRoot\(\{ name: "(\w+)" \}\)/u.exec(message) ?? [];
+  const module = await startWith({ name });
+
+  expect(await module.get(Stock).count()).toBe(7);
+});
+
 it('the wrong key of a handler names the handler, and only one line of the log describes it', async () => {
   @Controller()
   class OrderController {
