@@ -190,8 +190,10 @@ export function isKnownToRecord(inquiry: Inquiry, due: number, time: number): bo
   if (mustBeExpected(inquiry, due, time)) return true;
 
   const lostAt = Math.max(...[...history.dataLosses, ...history.deletions].filter((at) => at < time));
+  // A write into the tombstone leaves the job removed, so it does not start a new record.
   const first = history.writes.find(
-    ({ at, watermark, next }) => at > lostAt && at < time && (watermark ?? next) !== undefined,
+    ({ at, watermark, next, isInTombstone }) =>
+      at > lostAt && at < time && !isInTombstone && (watermark ?? next) !== undefined,
   );
   return (first?.watermark ?? first?.next ?? Infinity) <= due;
 }
