@@ -4,6 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { Cron } from '@nestjs/schedule';
 import { LockClosedError } from 'nestjs-redis-lock';
 import { LockTestControl } from 'nestjs-redis-lock/testing';
+import { commandCounts, resetCommandCounts } from '../../support/command-stats.js';
 import { deferred } from '../../support/deferred.js';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 import { eventually } from '../../support/eventually.js';
@@ -120,6 +121,33 @@ describe("a run with 'repeat'", () => {
     await standby;
 
     expect(fleet.runs).toHaveLength(1);
+    proxy.set('forward');
+    proxy.cut();
+  });
+
+  it('is waited for without polling, by a leader that has been asked to step down', async () => {
+    const server = await startRedis();
+    const proxy = await startFaultProxy(server.port);
+    const fleet = new Fleet(modulesOn(server.url), { options: REPEAT });
+    const [holder, leader] = [await fleet.add({ module: { connection: proxy.url } }), await fleet.add()];
+    fleet.blockNextRun();
+    void holder.fire(lastTick());
+    await eventually(() => fleet.runs.length === 1);
+    // To the leader, the holder has now crashed: its lock is gone, and its run is still in the record.
+    proxy.set('black-hole');
+    const [lockKey] = (await server.command('KEYS', `*:${NAME}`)) as string[];
+    await server.command('DEL', lockKey!);
+    await resetCommandCounts(server.url);
+
+    const stepDown = new AbortController();
+    const runJob = async (): Promise<void> => {
+      stepDown.abort();
+      await leader.call();
+    };
+    await leader.locks.lead(NAME, runJob, { signal: stepDown.signal });
+
+    expect(fleet.runs).toEqual([holder, leader]);
+    expect((await commandCounts(server.url)).evalsha).toBeLessThan(30);
     proxy.set('forward');
     proxy.cut();
   });
