@@ -97,7 +97,7 @@ async function searchWorlds(mutation: SimulatedMutation, search: Search, runs: R
 /** Picks the kind of simulated world. Single-server worlds are cheaper, but quorum mutations need quorum worlds. */
 function kindFor({ file, weather = '' }: SimulatedMutation): string {
   if (file.startsWith('jobs/')) return 'jobs';
-  return file.startsWith('stores/quorum/') || weather.startsWith('quorum') ? 'quorum' : 'single';
+  return file.startsWith('locks/stores/quorum/') || weather.startsWith('quorum') ? 'quorum' : 'single';
 }
 
 async function searchBySpec({ spec, finding }: SpecMutation, runs: Runs): Promise<Verdict> {

@@ -1,7 +1,7 @@
 import type { Invariant } from '../simulation/watchers/watched.js';
 
 /** The folder of the Lua scripts, relative to `lib`. */
-export const SCRIPTS = 'stores/scripts';
+export const SCRIPTS = 'locks/stores/scripts';
 
 /** A deliberate bug: `find` has to occur exactly once in `file`, and is replaced by `replace`. */
 interface Mistake {
