@@ -7,9 +7,8 @@ import { twoDigits } from './table.mjs';
 export function headline() {
   const { scenes } = JSON.parse(readFileSync(new URL('results.json', import.meta.url), 'utf8'));
   const cellsOf = (scene, rival, figure) => {
-    const { ours, [rival]: other } = scenes[scene];
-    const medianOf = ({ figures }) => twoDigits(figures[figure].median);
-    return [medianOf(ours), `${medianOf(other)} (${LIBRARIES[other.contestant].title})`];
+    const [ours, other] = ['ours', rival].map((column) => scenes[scene][column].figures[figure]);
+    return [twoDigits(ours.median), `${twoDigits(other.median)} (${LIBRARIES[other.contestant].title})`];
   };
 
   return table(

@@ -87,7 +87,7 @@ async function play(scene, entries) {
   }
 }
 
-/** Resolves with the best entry of each column, and its figures. */
+/** Resolves with the figures of each column. Each figure is that of the entry that does best on it. */
 async function compare(scene) {
   const columns = entriesOf(scene);
   const played = await play(scene, [...new Set(Object.values(columns).flat())]);
@@ -95,19 +95,18 @@ async function compare(scene) {
   const figures = Object.keys(played[ours][0]);
   const valuesOf = (entry, figure) => played[entry].map((round) => round[figure]);
 
-  const [decisive] = figures;
-  const scoreOf = (entry) => median(valuesOf(entry, decisive)) * (FIGURES[decisive].isMoreBetter ? 1 : -1);
-  const describeBest = (entries) => {
+  const describeBest = (entries, figure) => {
+    const scoreOf = (entry) => median(valuesOf(entry, figure)) * (FIGURES[figure].isMoreBetter ? 1 : -1);
     const [best] = entries.toSorted((one, other) => scoreOf(other) - scoreOf(one));
-    const describeFigure = (figure) => {
-      const values = valuesOf(best, figure);
-      // Compares round by round, because a busy machine slows down everybody in a round.
-      const ratios = valuesOf(ours, figure).map((value, round) => value / values[round]);
-      return [figure, { ...spreadOf(values), ratio: spreadOf(ratios) }];
-    };
-    return { contestant: best.split(' ')[0], figures: Object.fromEntries(figures.map(describeFigure)) };
+    const values = valuesOf(best, figure);
+    // Compares round by round, because a busy machine slows down everybody in a round.
+    const ratios = valuesOf(ours, figure).map((value, round) => value / values[round]);
+    return { contestant: best.split(' ')[0], ...spreadOf(values), ratio: spreadOf(ratios) };
   };
-  return Object.fromEntries(Object.entries(columns).map(([column, entries]) => [column, describeBest(entries)]));
+  const describeColumn = (entries) => ({
+    figures: Object.fromEntries(figures.map((figure) => [figure, describeBest(entries, figure)])),
+  });
+  return Object.fromEntries(Object.entries(columns).map(([column, entries]) => [column, describeColumn(entries)]));
 }
 
 const machine = { redis: server.version, node: process.versions.node, cores: cpus().length };

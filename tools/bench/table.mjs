@@ -15,14 +15,12 @@ export function describeSpread({ median, low, high }) {
 export function toMarkdown({ about: { redis, node, cores, rounds, roundTripMs }, scenes }) {
   const rowsOf = ([name, { ours, atDefaults, tuned }]) =>
     Object.keys(ours.figures).map((figure, index) => {
-      const nameOf = ({ contestant }) =>
-        index > 0 || contestant === 'by-hand' ? '' : `, ${CONTESTANTS[contestant].title}`;
       const compared = hasWaiters(name) ? tuned : atDefaults;
       return [
         index === 0 ? SCENES[name].title : '',
         FIGURES[figure].title,
         describeSpread(ours.figures[figure]),
-        ...[atDefaults, tuned].map((column) => describeSpread(column.figures[figure]) + nameOf(column)),
+        ...[atDefaults, tuned].map((column) => describeRival(column.figures[figure])),
         describeSpread(compared.figures[figure].ratio),
       ];
     });
@@ -55,6 +53,10 @@ ${tableOf(true, ['Best other library, at its default', 'Best other library, tune
 ${table('llr', ['Scenario', 'Figure', CONTESTANTS.ours.title], ownRows)}
 
 Redis ${redis} with a round trip of ${twoDigits(roundTripMs)} ms, Node ${node}, ${cores} cores. Each figure is the median of ${rounds} rounds in which the libraries take turns. The range is that of the middle half of the rounds.`;
+}
+
+function describeRival({ contestant, ...spread }) {
+  return describeSpread(spread) + (contestant === 'by-hand' ? '' : `, ${CONTESTANTS[contestant].title}`);
 }
 
 function hasWaiters(name) {
